@@ -17,3 +17,6 @@ foreach(seed 1798569595006 1798569595078)
   add_test(NAME sim_mount_seed_${seed} COMMAND cairn-sim --mount --group-loops 4 --seed ${seed} --quiet)
   set_tests_properties(sim_mount_seed_${seed} PROPERTIES LABELS sim)
 endforeach()
+# A read outlasts the trash, and finds freed blocks in every copy.
+add_test(NAME sim_mount_late_read COMMAND cairn-sim --mount --seed 821397029395 --quiet)
+set_tests_properties(sim_mount_late_read PROPERTIES LABELS sim)

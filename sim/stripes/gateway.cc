@@ -61,7 +61,7 @@ struct Gateway::Program final : objects::LedgerClient {
       Answer(std::move(then), ChainOf(extent));
     });
   }
-  void ReportDamage(objects::CopyId copy, objects::DiskId disk) override {
+  void ReportDamage(objects::CopyId copy, objects::DiskId disk, objects::BlockRange) override {
     Tell(objects::DamageCommand(copy, disk));
   }
 

@@ -123,7 +123,7 @@ struct Site::Leader final : objects::LedgerClient {
       chain.places.push_back(objects::PlaceOf(copy, site.nodes()));
     Later([chain, then = std::move(done)]() mutable { then(chain); });
   }
-  void ReportDamage(objects::CopyId copy, objects::DiskId disk) override {
+  void ReportDamage(objects::CopyId copy, objects::DiskId disk, objects::BlockRange) override {
     site.Apply(objects::DamageCommand(copy, disk));
   }
 

@@ -3,6 +3,7 @@
 #include <absl/container/inlined_vector.h>
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -258,8 +259,7 @@ ChainReader::ChainReader(Port& port, LedgerClient& ledger, ServedDisks* local)
     : port_(port),
       memory_(port, port.options.memory_bytes / 4),
       locator_(port.executor, ledger),
-      fetcher_(port, local, &memory_,
-               [this](CopyId copy, DiskId disk) { locator_.ReportDamage(copy, disk); }) {}
+      fetcher_(port, local, &memory_, std::bind_front(&Locator::ReportDamage, &locator_)) {}
 
 std::unique_ptr<Download> ChainReader::Begin(std::vector<Slice> slices) {
   for (const Slice& slice : slices) {

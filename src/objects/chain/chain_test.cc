@@ -49,7 +49,7 @@ struct Record {
 struct Records {
   std::vector<Place> disks;
   std::map<ExtentId, Record> extents;
-  std::set<std::pair<ExtentId, DiskId>> damaged;
+  std::map<std::pair<ExtentId, DiskId>, BlockRange> damaged;  // with the blocks that were wanted
   Status create_error;
   size_t locates = 0;
 };
@@ -83,8 +83,8 @@ class FakeLedger final : public LedgerClient {
     if (record != records_.extents.end()) return Answer(std::move(done), record->second.chain);
     Answer(std::move(done), Status(StatusCode::kNotFound, "freed"));
   }
-  void ReportDamage(CopyId copy, DiskId disk) override {
-    records_.damaged.emplace(copy.extent, disk);
+  void ReportDamage(CopyId copy, DiskId disk, BlockRange wanted) override {
+    records_.damaged.emplace(std::pair(copy.extent, disk), wanted);
   }
 
  private:
@@ -673,7 +673,7 @@ TEST_F(ChainTest, GoodBlocksComeFromWhicheverCopyHasThem) {
   EXPECT_TRUE(records_.damaged.empty()) << "it did not begin with its own disk";
   Flip(0, extent, 7);
   EXPECT_TRUE(Reads(0, slices, bytes));
-  EXPECT_TRUE(records_.damaged.contains({extent, DiskOf(0)}));
+  EXPECT_EQ(records_.damaged.at({extent, DiskOf(0)}), BlocksOf(slices[0]));
   Flip(0, extent, 5);
   ASSERT_TRUE(Host(2).disk().BreakBlock(PathOf(2, extent), BytesOf(9)));
   EXPECT_TRUE(Reads(gateway_, slices, bytes));

@@ -89,8 +89,9 @@ class LedgerClient {
   virtual void Release(ExtentId extent) = 0;
   // The places of the copies, at least as recent as this call. NotFound: the extent was freed.
   virtual void Locate(ExtentId extent, Done<Chain> done) = 0;
-  // A copy lacks a block that a slice names, or the block is wrong.
-  virtual void ReportDamage(CopyId copy, DiskId disk) = 0;
+  // A read of the extent's blocks `wanted` has found a block of this copy missing or wrong. That does
+  // not count if the ledger says that some of `wanted` is dead.
+  virtual void ReportDamage(CopyId copy, DiskId disk, BlockRange wanted) = 0;
 };
 
 }  // namespace cairn::objects

@@ -30,13 +30,13 @@ constexpr env::Duration kRepairReadHangsAfter = env::seconds(4);
 class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_this<FileFetch> {
  public:
   FileFetch(Fetcher& fetcher, std::shared_ptr<const Chain> chain, BlockRange blocks, OnBlocks done,
-            bool urgent, bool is_live)
+            bool urgent, std::optional<BlockRange> wanted)
       : fetcher_(fetcher),
         port_(fetcher.port_),
         chain_(std::move(chain)),
         blocks_(blocks),
         yields_(fetcher.for_repair() && !urgent),
-        is_live_(is_live),
+        wanted_(wanted),
         done_(std::move(done)),
         timer_(port_.executor) {}
 
@@ -148,10 +148,10 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   }
 
   void NoteDamage(const Place& place) {
-    if (!is_live_) return;
+    if (!wanted_) return;
     ++port_.counters.damaged_reads;
     if (!fetcher_.for_repair())
-      return fetcher_.on_damage_({chain_->extent, place.generation}, place.disk);
+      return fetcher_.on_damage_({chain_->extent, place.generation}, place.disk, *wanted_);
     // A pull has no session with the ledger, which logs what other readers report.
     if (const auto left_out = fetcher_.damage_lines_.Allow(port_.executor.Now())) {
       log::Warn("a source of a new copy is damaged, unless its blocks were just freed",
@@ -192,7 +192,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
       KeepGoodBlocks(block, bytes->view());
       FetchBlockByBlock();
     };
-    single_ = fetcher_.FromFiles(chain_, {block, block + 1}, done, !yields_);
+    single_ = fetcher_.FromFiles(chain_, {block, block + 1}, done, !yields_, wanted_);
   }
 
   // It may destroy this object.
@@ -206,7 +206,7 @@ class Fetcher::FileFetch final : public Fetch, public std::enable_shared_from_th
   const std::shared_ptr<const Chain> chain_;
   const BlockRange blocks_;
   const bool yields_;  // to clients
-  const bool is_live_;
+  const std::optional<BlockRange> wanted_;
   OnBlocks done_;
   env::Timer timer_;
   env::Time began_;
@@ -230,9 +230,9 @@ Fetcher::Fetcher(Port& port, ServedDisks* local) : Fetcher(port, local, nullptr,
 
 std::shared_ptr<Fetcher::Fetch> Fetcher::FromFiles(std::shared_ptr<const Chain> chain,
                                                    BlockRange blocks, OnBlocks done, bool urgent,
-                                                   bool is_live) {
-  auto fetch = std::make_shared<FileFetch>(*this, std::move(chain), blocks, std::move(done), urgent,
-                                           is_live);
+                                                   std::optional<BlockRange> wanted) {
+  auto fetch =
+      std::make_shared<FileFetch>(*this, std::move(chain), blocks, std::move(done), urgent, wanted);
   fetch->Begin();
   return fetch;
 }

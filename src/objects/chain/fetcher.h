@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "src/base/bytes.h"
@@ -34,7 +35,8 @@ class Fetcher {
     bool urgent = false;
   };
   using Reading = env::Routine<Result<SharedBytes>>;
-  using OnDamage = absl::AnyInvocable<void(CopyId, DiskId)>;
+  // `wanted`: the blocks that Start was given, whichever blocks of the file were read for them.
+  using OnDamage = absl::AnyInvocable<void(CopyId, DiskId, BlockRange wanted)>;
   // DataLoss: every copy has answered, and none has some block. Otherwise Unavailable.
   using OnBlocks = absl::AnyInvocable<void(Result<SharedBytes>)>;
 
@@ -59,10 +61,10 @@ class Fetcher {
 
   std::shared_ptr<Fetch> StartFor(Target target, std::shared_ptr<const Chain> chain,
                                   BlockRange blocks, OnBlocks done);
-  // All places have the same content: whole copies, or one fragment. Only a file that lacks blocks
-  // which are known to be live counts as damaged.
+  // All places have the same content: whole copies, or one fragment. A file that lacks blocks counts
+  // as damaged only if they are live as long as `wanted` is. That goes to OnDamage.
   std::shared_ptr<Fetch> FromFiles(std::shared_ptr<const Chain> chain, BlockRange blocks,
-                                   OnBlocks done, bool urgent, bool is_live = true);
+                                   OnBlocks done, bool urgent, std::optional<BlockRange> wanted);
   bool for_repair() const { return on_damage_ == nullptr; }
   // How long a copy may take before the next one is asked too.
   env::Duration Timeout() const;

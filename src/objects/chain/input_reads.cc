@@ -129,7 +129,7 @@ std::shared_ptr<void> InputClient::Start(const Chain& chain, InputRead read,
 InputServer::InputServer(Port& port, ServedDisks& disks)
     : port_(port),
       memory_(port, port.options.memory_bytes / 8),
-      fetcher_(port, &disks, &memory_, [&port, &disks](CopyId copy, DiskId disk) {
+      fetcher_(port, &disks, &memory_, [&port, &disks](CopyId copy, DiskId disk, BlockRange) {
         if (disks.Find(disk) != nullptr) port.authority->ReportDamage(copy, disk);
       }) {}
 

@@ -51,7 +51,7 @@ void Locator::Locate(ExtentId extent, Done<ChainPtr> done) {
   }));
 }
 
-void Locator::ReportDamage(CopyId copy, DiskId disk) {
+void Locator::ReportDamage(CopyId copy, DiskId disk, BlockRange wanted) {
   if (executor_.Now() >= reports_expire_) {
     reported_.clear();
     reports_expire_ = executor_.Now() + kReportAgainAfter;
@@ -59,7 +59,7 @@ void Locator::ReportDamage(CopyId copy, DiskId disk) {
   if (!reported_.emplace(copy, disk).second) return;
   // The copy may have been replaced, or soon will be.
   Forget(copy.extent);
-  ledger_.ReportDamage(copy, disk);
+  ledger_.ReportDamage(copy, disk, wanted);
 }
 
 }  // namespace cairn::objects

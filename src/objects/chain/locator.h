@@ -28,7 +28,7 @@ class Locator {
   void Locate(ExtentId extent, Done<ChainPtr> done);
   void Remember(ChainPtr chain);
   void Forget(ExtentId extent);
-  void ReportDamage(CopyId copy, DiskId disk);
+  void ReportDamage(CopyId copy, DiskId disk, BlockRange wanted);
 
  private:
   void Age();

@@ -24,6 +24,7 @@ class Fetcher::StripeFetch final : public Fetch {
         soon_(fetcher.port_.executor) {}
 
   void Run(BlockRange blocks, OnBlocks done) {
+    wanted_ = blocks;
     done_ = std::move(done);
     reading_.emplace(Get(blocks)).Start([this] {
       began_ ? Finish() : soon_.Soon([this] { Finish(); });
@@ -207,8 +208,8 @@ class Fetcher::StripeFetch final : public Fetch {
     files->places = std::move(places);
     for (bool again = false;; again = true) {
       const env::Future<Result<SharedBytes>> answer;
-      const auto fetch =
-          fetcher_.FromFiles(files, blocks, answer.Setter(), target_.urgent, is_live);
+      const auto fetch = fetcher_.FromFiles(files, blocks, answer.Setter(), target_.urgent,
+                                            is_live ? std::optional(wanted_) : std::nullopt);
       Result<SharedBytes> bytes = co_await answer;
       if (bytes.ok() || bytes.status().code() == StatusCode::kDataLoss) co_return bytes;
       // A machine that has restarted resets its old connection. Without its fragment, this read
@@ -290,6 +291,7 @@ class Fetcher::StripeFetch final : public Fetch {
   const Target target_;
   const std::shared_ptr<const Chain> chain_;
   const env::Time made_ = now();
+  BlockRange wanted_;
   OnBlocks done_;
   bool began_ = false;
   env::Timer soon_;
@@ -336,7 +338,7 @@ Fetcher::Reading Fetcher::Read(Target target, std::shared_ptr<const Chain> chain
 std::shared_ptr<Fetcher::Fetch> Fetcher::StartFor(Target target, std::shared_ptr<const Chain> chain,
                                                   BlockRange blocks, OnBlocks done) {
   if (!HasFragments(*chain) && !target.fragment.scheme.coded())
-    return FromFiles(std::move(chain), blocks, std::move(done), target.urgent);
+    return FromFiles(std::move(chain), blocks, std::move(done), target.urgent, blocks);
   auto fetch = std::make_shared<StripeFetch>(*this, std::move(target), std::move(chain));
   fetch->Run(blocks, std::move(done));
   return fetch;

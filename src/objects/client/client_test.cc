@@ -73,7 +73,7 @@ class FixedSession final : public Session {
   void Seal(ExtentId, uint32_t) override {}
   void Release(ExtentId) override {}
   void Locate(ExtentId, Done<Chain>) override {}
-  void ReportDamage(CopyId, DiskId) override {}
+  void ReportDamage(CopyId, DiskId, BlockRange) override {}
 
  private:
   class Draft final : public Held {

@@ -4,6 +4,7 @@
 
 #include "src/base/wire.h"
 #include "src/objects/cipher/keys.h"
+#include "src/objects/client/liveness.h"
 #include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
@@ -75,6 +76,7 @@ std::string EncodeInspection(Inspection kind, std::span<const ExtentId> extents)
 Result<std::string> AnswerInspection(mvcc::Store& store, std::string_view question) {
   WireReader in(question);
   const auto kind = static_cast<Inspection>(in.U8());
+  if (kind == Inspection::kLiveness) return AnswerLivenessQuestion(store, question);
   std::vector<ExtentId> extents;
   while (!in.rest().empty() && extents.size() < kMaxInspectedExtents)
     extents.push_back({in.U64(), in.U64()});

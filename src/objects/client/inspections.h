@@ -22,6 +22,7 @@ enum class Inspection : uint8_t {
   kPorts = 3,   // no extent; for each member with disks, its name and the address of its data port
   kDataNodes = 4,  // the same for the other nodes
   kKeys = 7,       // no extent; the pb::WrappedKeys
+  kLiveness = 8,   // see liveness.h
 };
 
 std::string EncodeInspection(Inspection kind, std::span<const ExtentId> extents = {});

@@ -9,15 +9,13 @@
 #include "src/base/log.h"
 #include "src/objects/cipher/key_stream.h"
 #include "src/objects/client/client.h"
+#include "src/objects/client/damage_reports.h"
 #include "src/objects/client/inspections.h"
 #include "src/objects/client/keyring.h"
 #include "src/store/lease/query.h"
 
 namespace cairn::objects {
 namespace {
-
-// Further damage is reported when a read meets it again.
-constexpr size_t kMaxDamageReports = 1024;
 
 Status NoSession() { return {StatusCode::kUnavailable, "this writer has no session in the store"}; }
 
@@ -121,10 +119,8 @@ class StoreSession final : public Session {
                     }));
   }
 
-  void ReportDamage(CopyId copy, DiskId disk) override {
-    if (damage_.size() < kMaxDamageReports && damage_.insert({copy, disk}).second) {
-      SendDamage(copy, disk);
-    }
+  void ReportDamage(CopyId copy, DiskId disk, BlockRange wanted) override {
+    damage_.Add(copy, disk, wanted);
   }
 
  private:
@@ -223,13 +219,6 @@ class StoreSession final : public Session {
     return Status(StatusCode::kUnavailable, status.message());
   }
 
-  void SendDamage(CopyId copy, DiskId disk) {
-    Propose(DamageCommand(copy, disk), [this, copy, disk](const Result<pb::LedgerReply>& reply) {
-      if (!reply.ok()) return After(options_.retry, [this, copy, disk] { SendDamage(copy, disk); });
-      damage_.erase({copy, disk});
-    });
-  }
-
   void ScheduleTick() {
     After(options_.keep_alive, [this] {
       KeepAlive();
@@ -283,7 +272,7 @@ class StoreSession final : public Session {
   absl::flat_hash_map<ExtentId, uint64_t> handles_;  // of the extents that it holds
   std::set<ExtentId> open_;                          // those that are not sealed
   std::vector<Waiting> waiting_;                     // for Open
-  std::set<std::pair<CopyId, DiskId>> damage_;       // being reported
+  DamageReports damage_{executor_, client_, options_.retry};
   bool asking_ = false, reviewing_ = false;
   Lifetime lifetime_;
 };

@@ -5,6 +5,8 @@
 #include <optional>
 
 #include "src/objects/client/client.h"
+#include "src/objects/client/inspections.h"
+#include "src/objects/client/liveness.h"
 #include "src/objects/ledger/ledger_harness.h"
 #include "src/store/lease/query.h"
 
@@ -25,6 +27,7 @@ class DirectClient final : public Client {
     Answer(lease::EncodeKeepAliveAnswer(lease ? lease->ttl : 0), std::move(done));
   }
   void ReadStore(StoreReadFunction reader, Done<std::string> done) override {
+    if (!read_error.ok()) return Answer(read_error, std::move(done));
     Answer(reader(ledger_.store()), std::move(done));
   }
   void SetSession(Session*) override {}
@@ -37,6 +40,7 @@ class DirectClient final : public Client {
   void Write(catalogpb::Write, Done<catalogpb::WriteReply>) override {}
 
   bool cut_off = false;
+  Status read_error;
   std::vector<std::string> late;
 
  private:
@@ -126,11 +130,77 @@ TEST_F(SessionTest, AnotherOpensWhenItHasEnded) {
 TEST_F(SessionTest, AnOpenExtentWithDamageIsRetired) {
   const Chain sound = *Create(), damaged = *Create();
   const LogIndex before = ledger_.store().applied().index;
-  for (int i = 0; i < 10; ++i) session_->ReportDamage({damaged.extent, 1}, DiskId(2));
+  for (int i = 0; i < 10; ++i) session_->ReportDamage({damaged.extent, 1}, DiskId(2), {0, 1});
   Run(30);
   EXPECT_EQ(ledger_.store().applied().index, before.Next());
   EXPECT_EQ(writer_.retired, std::set{damaged.extent});
   EXPECT_EQ(Locate(damaged.extent)->places.back().disk, DiskId(2));
+}
+
+// A released extent. Block 0 has more references than one step of a search reads. Block 1 is dead, and
+// the last reference names the blocks 2 and 3.
+class DamageReportTest : public SessionTest {
+ protected:
+  DamageReportTest() {
+    for (int i = 0; i < 5; ++i) Name(std::vector(500, Slice{extent_, 0, 1}));
+    Name({{extent_, 2 * kBlockDataBytes, kBlockDataBytes + 1}});
+    session_->Seal(extent_, 4);
+    session_->Release(extent_);
+    Run(1);
+  }
+  void Name(const std::vector<Slice>& slices) {
+    EXPECT_TRUE(ledger_.Name(session_->id(), slices).ok());
+  }
+  void Report(uint64_t disk, BlockRange wanted) {
+    session_->ReportDamage({extent_, 1}, DiskId(disk), wanted);
+  }
+  // The disks whose copies count as damaged a second later.
+  std::set<uint64_t> Damaged() {
+    Run(1);
+    std::set<uint64_t> disks;
+    const pb::ExtentRecord record = ledger_.Extent(extent_);
+    for (const pb::Copy& copy : record.copies()) {
+      if (copy.state() != pb::Copy::GOOD) disks.insert(copy.disk());
+    }
+    return disks;
+  }
+
+  const ExtentId extent_ = Create()->extent;
+};
+
+TEST_F(DamageReportTest, AReadOfDeadBlocksDoesNotCount) {
+  Report(1, {1, 2});
+  Report(2, {0, 4});
+  Report(3, {2, 4});
+  EXPECT_EQ(Damaged(), std::set<uint64_t>{3});
+  Report(1, {0, 1});
+  EXPECT_EQ(Damaged(), (std::set<uint64_t>{1, 3}));
+}
+
+TEST_F(DamageReportTest, ItWaitsForTheStore) {
+  client_.read_error = {StatusCode::kUnavailable, "no leader"};
+  Report(1, {0, 1});
+  Report(2, {1, 2});
+  EXPECT_TRUE(Damaged().empty());
+  client_.read_error = OkStatus();
+  EXPECT_EQ(Damaged(), std::set<uint64_t>{1});
+}
+
+TEST_F(DamageReportTest, AnOldMemberGetsItUnchecked) {
+  client_.read_error = {StatusCode::kPermissionDenied, "a gateway may not make the call 8"};
+  Report(1, {1, 2});
+  EXPECT_EQ(Damaged(), std::set<uint64_t>{1});
+}
+
+TEST_F(DamageReportTest, OddQuestionsGetAnAnswerOrARefusal) {
+  const auto ask = [&](const std::string& text) { return AnswerInspection(ledger_.store(), text); };
+  EXPECT_EQ(*ask(EncodeLivenessQuestion(extent_.number + 1, {0, 1})), kSomeBlocksDead);
+  const std::string whole = EncodeLivenessQuestion(extent_.number, {0, 1});
+  for (const std::string& bad : {whole.substr(0, 1), whole.substr(0, whole.size() - 1), whole + "x",
+                                 EncodeLivenessQuestion(extent_.number, {2, 1}),
+                                 EncodeLivenessQuestion(extent_.number, {0, kExtentBlocks + 1})}) {
+    EXPECT_EQ(ask(bad).status().code(), StatusCode::kInvalidArgument);
+  }
 }
 
 TEST_F(SessionTest, APinLastsAsLongAsItsHandle) {

@@ -16,6 +16,7 @@
 #include "src/objects/chain/input_reads.h"
 #include "src/objects/chain/roster.h"
 #include "src/objects/client/inspections.h"
+#include "src/objects/client/liveness.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/slices.h"
 #include "src/objects/node/node_harness.h"
@@ -290,6 +291,15 @@ TEST_F(RemoteTest, AnotherSecretOpensNothing) {
   StartExternalClient(token);
   EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
   EXPECT_EQ(ReadOutside().code(), StatusCode::kUnavailable);
+}
+
+TEST_F(RemoteTest, AGatewayMayAskWhetherBlocksAreLive) {
+  StartAll();
+  const auto answer = Outside<std::string>([&](const Writer& writer, auto done) {
+    writer.client.Inspect(EncodeLivenessQuestion(1 << 20, {0, 1}), std::move(done));
+  });
+  ASSERT_EQ(answer.status(), OkStatus());
+  EXPECT_EQ(*answer, kSomeBlocksDead);
 }
 
 TEST_F(RemoteTest, BadRequestsAreRefusedAndTheLinkStays) {
