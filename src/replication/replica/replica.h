@@ -179,7 +179,7 @@ class Replica : public transport::Receiver {
   // The snapshot offered to `to`, which may be this member, cannot be fetched.
   virtual void SnapshotFailed(NodeId to, LogIndex index) = 0;
   // The log above `index` is not cut, within limits: see Settings::max_log_behind_bytes. nullopt:
-  // ends the hold.
+  // ends the hold. A call with the same index as the last one changes nothing.
   virtual void HoldLog(std::optional<LogIndex> index) = 0;
 
   // Ok while the replica works. Otherwise it serves nobody, because it has stopped or because of
