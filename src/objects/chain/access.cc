@@ -64,7 +64,7 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kInspection,   3, "Ports",          {kYes, kYes, kYes, kYes}},
     {Deed::kInspection,   4, "DataNodes",      {kYes,  kNo, kYes, kYes}},
     {Deed::kInspection,   7, "Keys",           { kNo,  kNo,  kNo,  kNo}},
-    {Deed::kInspection,   8, "Liveness",       { kNo, kYes, kYes, kYes}},
+    {Deed::kInspection,   8, "Liveness",       { kNo,  kNo, kYes, kYes}},
     {Deed::kPermit,       0, "Append",         {kYes,  kNo, kYes,  kNo}},
     {Deed::kPermit,       1, "Copy",           {kYes,  kNo, kYes,  kNo}},
     {Deed::kPermit,       2, "Input",          {kYes,  kNo, kYes,  kNo}},

@@ -9,8 +9,9 @@ namespace {
 // Further damage is reported when a read meets it again.
 constexpr size_t kMaxDamageReports = 1024;
 
-// A member of 0.4.0 refuses the question, and a malformed record stays so.
+// Members refuse the question to workers, and those of 0.4.0 to all. A malformed record stays so.
 bool WillNeverBeAnswered(const Status& why) {
+  if (why.reason() == Reason::kCorrupt) return false;  // the alarm ends
   return why.code() == StatusCode::kPermissionDenied ||
          why.code() == StatusCode::kInvalidArgument || why.code() == StatusCode::kDataLoss;
 }

@@ -57,9 +57,11 @@ Result<std::string> SearchReferences(mvcc::Store& store, LivenessQuestion questi
   const auto scan = store.Scan({.keys = {from, end.view()}});
   if (!scan.ok()) return scan.status();
   pb::Reference reference;
+  bool whole = true;
   const auto visit = [&](const mvcc::KeyValue& kv) {
     question.from = std::string(kv.key.substr(kExtentPrefixBytes)) + '\0';
-    if (!ParseRecord(kv.value, &reference)) return;
+    whole = whole && ParseRecord(kv.value, &reference);
+    if (!whole) return;
     const BlockRange named = BlocksOf(Slice{{}, reference.offset(), reference.length()});
     question.unseen = BlocksWithout(question.unseen, {&named, 1});
   };
@@ -67,6 +69,7 @@ Result<std::string> SearchReferences(mvcc::Store& store, LivenessQuestion questi
   for (question.from.clear(); question.from.empty();) {
     const Result<bool> more = (*scan)->Step(kReferencesInStep, SIZE_MAX, visit);
     if (!more.ok()) return more.status();
+    if (!whole) return DamagedLedger();
     if (question.unseen.empty()) return std::string(kAllBlocksLive);
     if (!*more) return std::string(kSomeBlocksDead);
   }

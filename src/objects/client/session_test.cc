@@ -182,6 +182,8 @@ TEST_F(DamageReportTest, ItWaitsForTheStore) {
   Report(1, {0, 1});
   Report(2, {1, 2});
   EXPECT_TRUE(Damaged().empty());
+  client_.read_error = {StatusCode::kDataLoss, Reason::kCorrupt, "the alarm is raised"};
+  EXPECT_TRUE(Damaged().empty());
   client_.read_error = OkStatus();
   EXPECT_EQ(Damaged(), std::set<uint64_t>{1});
 }
