@@ -3,10 +3,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <climits>
 #include <deque>
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/objects/ledger/tokens.h"
@@ -448,6 +450,24 @@ TEST_F(Sharing, ANewLeaderGivesNoSecondAttemptWithoutMemory) {
   NewLeader();
   Pass(2 * options_.grace);
   EXPECT_THAT(small.Tasks(), IsEmpty());
+}
+
+// Two leaders answer one beat. The worker obeys the old one, whose orders come late.
+TEST_F(Sharing, AnOfferIsWithdrawnIfTheWorkerHasObeyedOtherOrders) {
+  FakeWorker& worker = AddWorkerWith(2, 500);
+  SubmitWith(2, 284);
+  const auto ordered = std::exchange(worker.running, {});
+  lost_orders_ = INT_MAX;
+  NewLeader();
+  Pass(options_.grace + 2 * options_.hold);
+  ASSERT_EQ(planner_->counts().attempts, 1U);
+  worker.running = ordered;
+  lost_orders_ = 0;
+  Beat(worker);
+  Pass();  // `Obey` fails if the new leader repeats its own offer of m0
+  EXPECT_THAT(worker.Tasks(), ElementsAre("m0"));
+  End(worker, "m0");
+  EXPECT_THAT(worker.Tasks(), ElementsAre("m1"));
 }
 
 TEST_F(Sharing, AWaitingReduceLeavesTheOnlyWorkerWithDiskToItsMap) {

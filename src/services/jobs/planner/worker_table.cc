@@ -66,11 +66,15 @@ void WorkerTable::OnBeat(jobspb::Beat beat, QueryAnswer answer) {
   worker.heard = executor_.Now();
 
   std::set<uint64_t> running;
+  bool offers_stand = beat.slots() > 0;
   for (jobspb::Beat::Running& told : *beat.mutable_running()) {
     running.insert(told.attempt().id());
     const auto [place, added] = worker.attempts.try_emplace(told.attempt().id());
     LiveAttempt& attempt = place->second;
     if (added) {
+      // The worker has obeyed another leader, or orders from before it was dropped as silent. The
+      // offers since then were planned without this attempt, and might overbook its memory.
+      offers_stand = false;
       attempt.began =
           worker.heard - env::milliseconds(std::min<uint64_t>(told.millis(), UINT32_MAX));
     } else {
@@ -81,10 +85,10 @@ void WorkerTable::OnBeat(jobspb::Beat beat, QueryAnswer answer) {
     attempt.seen = true;
     if (attempt.told.phase() == jobspb::Beat::Running::CANCELLED) Cancel(attempt);
   }
-  // An attempt that no beat has shown yet is offered again.
+  // An attempt that no beat has shown yet is offered again, if the offers stand.
   for (auto place = worker.attempts.begin(); place != worker.attempts.end();) {
     LiveAttempt& attempt = place->second;
-    if (running.contains(place->first) || (attempt.wanted() && !attempt.seen && beat.slots() > 0)) {
+    if (running.contains(place->first) || (attempt.wanted() && !attempt.seen && offers_stand)) {
       ++place;
       continue;
     }

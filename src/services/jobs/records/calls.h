@@ -10,8 +10,8 @@
 //   - It also sends one at once when a slot becomes free without an accepted report, or when it has a
 //     new complaint. It ignores the Orders for all but its latest beat.
 //
-//   - A beat says everything, and orders are repeated until a beat shows their effect. So nothing is
-//     lost with a message, or with the leader.
+//   - A beat says everything, and orders are repeated until a beat shows their effect or the planner
+//     withdraws them. So nothing is lost with a message, or with the leader.
 //
 //   - An attempt is in each beat from its Assignment until it has ended: it was cancelled, or its
 //     Report has a Reply. A map file stays until its job has ended, unless its report was not accepted.
