@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdlib>
@@ -326,7 +327,7 @@ TEST(WorkerTest, WorkersOfOneNameShareThreadsAndPassABlockedOne) {
   EXPECT_LT(threads.size(), WorkerPools::kMostBackground);
 }
 
-TEST(WorkerTest, ABackgroundWorkerGivesWay) {
+void ExpectThatABackgroundWorkerGivesWay() {
   Loop loop;
   int ordinary = 0, background = 0;
   int done = 0;
@@ -339,6 +340,16 @@ TEST(WorkerTest, ABackgroundWorkerGivesWay) {
   EXPECT_EQ(ordinary, getpriority(PRIO_PROCESS, 0));
   // 19 is the lowest priority.
   EXPECT_TRUE(background > ordinary || ordinary == 19) << background;
+}
+
+TEST(WorkerTest, ABackgroundWorkerGivesWay) { ExpectThatABackgroundWorkerGivesWay(); }
+
+TEST(WorkerTest, ABackgroundWorkerGivesWayUnderNiceToo) {
+  // On a thread of its own, because only root could take its priority back.
+  std::thread([] {
+    ASSERT_EQ(setpriority(PRIO_PROCESS, 0, std::max(getpriority(PRIO_PROCESS, 0), 12)), 0);
+    ExpectThatABackgroundWorkerGivesWay();
+  }).join();
 }
 
 TEST(WorkerTest, DestroyingItWaitsForWhatRunsAndDropsTheRest) {

@@ -2,6 +2,7 @@
 
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <condition_variable>
 #include <deque>
 #include <list>
@@ -70,15 +71,13 @@ class ThreadPool {
   }
 
  private:
-  static constexpr int kBackgroundNice = 10;
-
   void AddThread() {
     threads_.push_back(StartThread(name_, [this] { Main(); }));
   }
 
   void Main() {
     // Ignore errors, because the worker also works at normal priority.
-    if (background_) (void)setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+    if (background_) (void)setpriority(PRIO_PROCESS, 0, background_nice_);
     std::unique_lock lock(mutex_);
     while (true) {
       wake_.wait(lock, [this] { return stop_ || !ready_.empty(); });
@@ -106,6 +105,9 @@ class ThreadPool {
 
   const std::string name_;
   const bool background_;
+  // Above that of the other threads, also under `nice`, until the kernel caps it at 19. A negative
+  // value is meant for serving clients, so these threads gain nothing from it.
+  const int background_nice_ = std::max(getpriority(PRIO_PROCESS, 0), 0) + 10;
   std::vector<std::thread> threads_;  // grows under mutex_, because lanes add jobs too
   std::mutex mutex_;
   std::condition_variable wake_;      // the threads wait for it
