@@ -318,6 +318,22 @@ class EncryptionTest(unittest.TestCase):
                 "objects", "rotate-key", f"--endpoints={member.endpoint()}", "--command-timeout=1s").stderr,
                 "the rotation is refused")
 
+    def test_a_file_that_is_overwritten_right_after_a_rotation_stops_nothing(self):
+        """The member learns of a rotation up to two seconds later, when its file no longer has the key."""
+        site = Site()
+        site.members[0].extra.append("--data-loops=4")
+        with site:
+            s3, member = site.client(), site.members[0]
+            s3.put("bucket").ok()
+            member.key_file.write_text(f"{site.master}\n{secrets.token_hex(32)}\n")
+            site.wait_shown("the master key is now", "objects", "rotate-key")
+            member.key_file.write_text(secrets.token_hex(32))
+            site.wait_lacking(member)
+            s3.put("bucket/k", marked(70_000)).ok()
+            self.assertIn("make a new backup", site.must("objects", "rotate-key"))
+            site.start_again(member)
+            self.expect_object(s3, "bucket/k", marked(70_000))
+
     def test_a_crash_in_a_rotation_loses_nothing_and_a_backup_needs_the_key_of_its_time(self):
         with Site() as site, Site(encrypted=False) as plain:
             s3, member, new = site.client(), site.members[0], secrets.token_hex(32)

@@ -8,6 +8,19 @@
 
 namespace cairn::objects {
 
+void LastMasters::Add(const MasterKey& master) { by_id_.Lock()->try_emplace(master.id, master); }
+
+std::optional<MasterKey> LastMasters::Find(uint64_t id) {
+  const auto by_id = by_id_.Lock();
+  const auto found = by_id->find(id);
+  return found != by_id->end() ? std::optional(found->second) : std::nullopt;
+}
+
+Keyring::Keyring(Client& client, const SessionOptions& options)
+    : client_(client), options_(options) {
+  CHECK(options.files == nullptr || options.last_masters != nullptr);
+}
+
 void Keyring::OnSession(SessionId session, const pb::WrappedKeys& wrapped) {
   session_ = session;
   wrapped_ = wrapped;
@@ -38,9 +51,12 @@ Status Keyring::Need(uint64_t id) {
 void Keyring::Unwrap() {
   const Status before = std::exchange(status_, OkStatus());
   if (!is_encrypted() || options_.files == nullptr) return;
-  const Result<MasterKeys> masters = ReadMasterKeys(*options_.files, options_.master_key_file);
+  Result<MasterKeys> masters = ReadMasterKeys(*options_.files, options_.master_key_file);
+  if (masters.ok()) options_.last_masters->Add(masters->back());
   Announce(masters.ok() ? *masters : MasterKeys());
   if (keys_.Has(wrapped_.keys().rbegin()->id())) return;
+  if (const auto known = options_.last_masters->Find(wrapped_.master()))
+    masters = MasterKeys{*known};
   Result<DataKeys> unwrapped = DataKeys::Unwrap(wrapped_, masters);
   status_ = unwrapped.status();
   if (unwrapped.ok()) {

@@ -4,18 +4,33 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 
 #include "src/base/lifetime.h"
+#include "src/env/guarded.h"
 #include "src/objects/cipher/keys.h"
 #include "src/objects/client/session.h"
 
 namespace cairn::objects {
 
+// Each key that a member's file has ended with. A rotation takes such a key, and a keyring may learn
+// of the rotation only after the key has left the file. All data loops share this, because the
+// rotation asks only one session of each member.
+class LastMasters {
+ public:
+  void Add(const MasterKey& master);
+  std::optional<MasterKey> Find(uint64_t id);
+
+ private:
+  env::Guarded<std::map<uint64_t, MasterKey>> by_id_;
+};
+
 class Keyring {
  public:
   // Both outlive this object.
-  Keyring(Client& client, const SessionOptions& options) : client_(client), options_(options) {}
+  Keyring(Client& client, const SessionOptions& options);
 
   // `wrapped` has come with the new session.
   void OnSession(SessionId session, const pb::WrappedKeys& wrapped);

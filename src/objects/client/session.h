@@ -17,6 +17,7 @@ namespace cairn::objects {
 
 class Client;
 class Keyring;
+class LastMasters;
 
 struct SessionOptions {
   std::string node;          // whose disks come first in a chain; may be empty
@@ -27,7 +28,9 @@ struct SessionOptions {
   env::Duration retry = env::milliseconds(200);
   std::string master_key_file{};     // empty: there is none
   env::FileSystem* files = nullptr;  // to read that; null: a member gives it each extent's key
-  std::string name{};                // of this process, for the status
+  // Needed with `files`. All sessions of a member have the same one.
+  LastMasters* last_masters = nullptr;
+  std::string name{};  // of this process, for the status
 };
 
 // A draft or a pin. Destroying this releases it, even if a command for it is still on its way. A

@@ -6,7 +6,9 @@
 
 #include "src/objects/client/client.h"
 #include "src/objects/client/inspections.h"
+#include "src/objects/client/keyring.h"
 #include "src/objects/client/liveness.h"
+#include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger_harness.h"
 #include "src/store/lease/query.h"
 
@@ -215,6 +217,40 @@ TEST_F(SessionTest, APinLastsAsLongAsItsHandle) {
   pin.reset();
   Run(1);
   EXPECT_TRUE(ledger_.Table('n').empty());
+}
+
+TEST_F(SessionTest, ALoopNeedNotHaveSeenTheKeyOfARotationInTheFile) {
+  env::FileSystem& files = ledger_.stores().host().process()->env().files;
+  const auto write_keys = [&](const std::string& digits) {
+    std::string text;
+    for (const char digit : digits) text += std::string(64, digit) + "\n";
+    EXPECT_TRUE(env::ReplaceFile(files, "/master.key", text).ok());
+  };
+  const auto rotate = [&] {
+    pb::LedgerCommand command;
+    *command.mutable_add_key() = *AddDataKey(
+        ReadWrappedKeys(ledger_.store()), ReadMasterKeys(files, "/master.key"), ledger_.executor());
+    ledger_.Must(command);
+    return command.add_key().keys().rbegin()->id();
+  };
+  write_keys("a");
+  rotate();
+  LastMasters last_masters;
+  SessionOptions options{.node = "n2",
+                         .master_key_file = "/master.key",
+                         .files = &files,
+                         .last_masters = &last_masters};
+  const auto early = Session::Make(ledger_.executor(), client_, options);
+  options.keep_alive = env::seconds(5);
+  const auto late = Session::Make(ledger_.executor(), client_, options);
+  Run(1);
+  write_keys("ab");
+  Run(2);  // only `early` reads the file
+  const uint64_t newest = rotate();
+  write_keys("c");
+  Run(3);
+  EXPECT_EQ(early->keyring()->keys().newest(), newest);
+  EXPECT_EQ(late->keyring()->keys().newest(), newest);
 }
 
 }  // namespace cairn::objects::session_test

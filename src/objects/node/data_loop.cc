@@ -71,6 +71,7 @@ Status DataLoops::BuildLoop(size_t number) {
     session.node = options_.name;
     session.name = options_.name;
     session.files = &env.files;
+    session.last_masters = &last_masters_;
     loop.session = Session::Make(env.executor, *loop.client, std::move(session));
     loop.extents = NewExtents(port, *loop.session, node);
     loop.session->SetExtents(loop.extents.get());

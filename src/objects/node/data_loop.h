@@ -12,6 +12,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/env/timer.h"
+#include "src/objects/client/keyring.h"
 #include "src/objects/node/loop_group.h"
 #include "src/objects/node/node.h"
 #include "src/objects/node/own_disks.h"
@@ -77,6 +78,7 @@ class DataLoops {
   env::Address bound_;
   bridge::Routes routes_;
   std::vector<News> news_;  // the latest of each loop
+  LastMasters last_masters_;
   Lifetime lifetime_;
   const std::unique_ptr<env::SideLoop> first_;
   LoopGroup group_;
