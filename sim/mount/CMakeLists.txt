@@ -20,3 +20,6 @@ endforeach()
 # A read outlasts the trash, and finds freed blocks in every copy.
 add_test(NAME sim_mount_late_read COMMAND cairn-sim --mount --seed 821397029395 --quiet)
 set_tests_properties(sim_mount_late_read PROPERTIES LABELS sim)
+# A program exits with a file lock that it has lost. Then its mount may change files again.
+add_test(NAME sim_mount_exit_with_lost_lock COMMAND cairn-sim --mount --seed 352582308437 --quiet)
+set_tests_properties(sim_mount_exit_with_lost_lock PROPERTIES LABELS sim)

@@ -67,6 +67,7 @@ Routine Program::Loop() {
   for (File& file : files_)
     if (file.inode != nullptr) co_await place_.kernel.Close(call, file, owner_);
   if (locked_file_.inode != nullptr) co_await place_.kernel.Close(call, locked_file_, owner_);
+  locked_in_ = {};  // TouchRoot may follow
   co_return 0;
 }
 
