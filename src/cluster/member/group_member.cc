@@ -316,6 +316,8 @@ void GroupMember::FollowFirstGroup() {
   if (is_first()) return;
   const ClusterState& first = host_.cluster();
   state_->versions.Follow(version::kManyGroups);
+  // A damaged first group has forgotten the version, and this store must not fall back to old rules.
+  state_->versions.Follow(version::Version(host_.context().required_format));
   if (first.serves) state_->versions.Follow(first.agreed);
   std::vector<membership::Member> members;
   for (const NodeId holder : record_.holders) {

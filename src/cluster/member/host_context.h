@@ -66,6 +66,7 @@ struct HostContext {
   ScrubCounters scrubbed;
   RefusedFrames refused_frames;
   std::atomic<uint64_t> identity = 0;
+  std::atomic<uint32_t> required_format = 0;  // the cluster has agreed on it, says the lineage
   std::atomic<bool> restarts = false, lost_first_group = false;
   // By kind of frame: the loop of its handler.
   std::array<std::atomic<HostLoop*>, 256> frame_takers{};

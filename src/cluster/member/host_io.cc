@@ -34,7 +34,8 @@ HostIo::HostIo(HostContext& context, env::Env env, std::function<Status()> lock_
       lineage_(env, options_, first_,
                {.lock_out_old_programs = std::move(lock_out_old_programs),
                 .stop_first_group = [this](const Status& why) { StopFirstGroup(why); },
-                .identity = context.identity}) {}
+                .identity = context.identity,
+                .required_format = context.required_format}) {}
 
 HostLoop& HostIo::main() const { return context_.At(env::kMainLoop); }
 

@@ -68,6 +68,7 @@ LineageKeeper::LineageKeeper(env::Env env, const MemberOptions& options,
 
 Status LineageKeeper::Load() {
   if (Status s = Noted(file_.Load()); !s.ok()) return s;
+  parts_.required_format = RequiredFormat();
   const version::Version required(RequiredFormat());
   if (required <= options_.speaks.highest) return OkStatus();
   return version::DoesNotSpeak(required, options_.speaks);
@@ -226,7 +227,9 @@ bool LineageKeeper::RecordFormat(uint32_t format) {
   if (format >= kLineages.value && !parts_.lock_out_old_programs().ok()) return false;
   Lineage next = lineage();
   next.format = format;
-  return file_.Record(next).ok();
+  if (!file_.Record(next).ok()) return false;
+  parts_.required_format = RequiredFormat();
+  return true;
 }
 
 // A lower format in the lineage may be a mere precaution, on which the cluster never agreed.

@@ -32,7 +32,8 @@ class LineageKeeper final : public transport::Gate {
   struct Parts {
     std::function<Status()> lock_out_old_programs;  // see Host::Open
     std::function<void(const Status& why)> stop_first_group;
-    std::atomic<uint64_t>& identity;  // the keeper sets it once it is settled
+    std::atomic<uint64_t>& identity;         // the keeper sets it once it is settled
+    std::atomic<uint32_t>& required_format;  // and keeps this at RequiredFormat()
   };
 
   // The references outlive the keeper.

@@ -304,7 +304,7 @@ void HostedNode::StartLedger() {
   command.mutable_start()->set_cluster(cluster_.value);
   command.mutable_start()->set_awaits_machines(host_.cluster().members.size() != 1);
   // A store from an earlier release codes nothing until its operator says so.
-  if (host_.cluster().agreed >= version::kErasureCoding)
+  if (serving_->group.versions().Allows(version::kErasureCoding))
     *command.mutable_start()->mutable_coding() = UsualCoding();
   Submit("start the ledger", command);
 }
@@ -389,7 +389,10 @@ void HostedNode::Register() {
   node.set_zone(options_.zone);
   node.set_address(OwnAddress());
   for (const pb::DiskRecord& disk : disks_.open) *node.add_disks() = disk;
-  if (serving_->group.versions().Allows(version::kDiskCopies)) {
+  // With a damaged default store, this member may not know the version. A recorded number proves it.
+  const auto has_number = [](const pb::NodeRecord& known) { return known.disk_copies() > 0; };
+  if (serving_->group.versions().Allows(version::kDiskCopies) ||
+      std::ranges::any_of(nodes, has_number)) {
     node.set_disk_copies(PlanDiskCopies(node, ReadLedgerState(serving_->group.store()), nodes,
                                         options_.disk_copies, disks_.shares_room));
   }

@@ -29,6 +29,7 @@ class NodesBase : public member::TrioBase {
       options.name = "m" + std::to_string(i);
       options.speaks.highest = speaks;
       AddStoreKind(options);
+      adjust_member_(options);
       process.Post([this, i, &process] { MakeNode(i, process); });
       process.OnDeath([this, i] {
         if (nodes_[i] != nullptr) nodes_[i]->Stop();
@@ -74,7 +75,8 @@ class NodesBase : public member::TrioBase {
     });
   }
 
-  // These two run at each start of a member.
+  // These three run at each start of a member.
+  std::function<void(member::MemberOptions&)> adjust_member_ = [](member::MemberOptions&) {};
   std::function<void(size_t i, NodeOptions&)> adjust_node_ = [](size_t, NodeOptions&) {};
   // Builds on the data loop, for example a gateway. The result lives until the member dies.
   std::function<std::shared_ptr<void>(size_t i, const Writer&)> build_;

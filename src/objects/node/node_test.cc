@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -77,6 +78,37 @@ class NodeTest : public testing::Test, public NodesBase {
     write.set_create_bucket(true);
     Do(write);
   }
+  // Member 0 has all disks. It restarts with a damaged default store, which has the cluster's
+  // version. Returns the lowest version that its store `files` assumes until that is repaired.
+  version::Version ExpectThreeCopiesThroughDamage(version::Version agreed) {
+    adjust_node_ = [](size_t i, NodeOptions& options) {
+      options.disks.clear();
+      if (i == 0) options.disks = {"/a", "/b", "/c"};
+    };
+    // The log cannot repair the damage, and a snapshot takes longer than the test.
+    adjust_member_ = [](member::MemberOptions& options) {
+      options.replica.flush_entries = 1;
+      options.replica.max_entries_behind = 0;
+      options.replica.least_cut_entries = 1;
+      options.snapshots.fetch.piece_bytes = 16;
+      options.snapshots.fetch.bytes_per_second = 16;
+    };
+    StartNode(0);
+    StartNode(1);
+    StartNode(2, agreed);
+    EXPECT_TRUE(Until([&] { return StoreOf(1) != nullptr && FiguresAt(1).wanted_copies == 3; }));
+    world_.RunFor(env::seconds(5));
+    EXPECT_EQ(env::ReplaceFile(hosts_[0]->process()->env().files, "/data/store/damaged", "?"),
+              OkStatus());
+    Kill(0);
+    StartNode(0);
+    version::Version lowest = version::kRehearsal;
+    EXPECT_FALSE(Until(env::seconds(10), [&] {
+      if (StoreOf(0) != nullptr) lowest = std::min(lowest, StoreOf(0)->versions().agreed());
+      return FiguresAt(1).wanted_copies != 3;
+    }));
+    return lowest;
+  }
 };
 
 TEST_F(NodeTest, TheStoreIsMadeOnlyWhenAllMembersSpeakItsVersion) {
@@ -144,6 +176,14 @@ TEST_F(NodeTest, TheDisksOfOneMachineGetCopiesOnceAllMembersKnowOfThat) {
   Kill(2);
   StartNode(2);
   EXPECT_TRUE(Until([&] { return FiguresAt(0).wanted_copies == 2; }));
+}
+
+TEST_F(NodeTest, AMemberWithADamagedDefaultStoreKnowsTheClustersVersion) {
+  EXPECT_EQ(ExpectThreeCopiesThroughDamage(version::kSixth), version::kSixth);
+}
+
+TEST_F(NodeTest, AMemberThatDoesNotKnowTheClustersVersionKeepsItsCopies) {
+  EXPECT_LT(ExpectThreeCopiesThroughDamage(version::kFifth), version::kDiskCopies);
 }
 
 TEST_F(NodeTest, AClonedFolderIsRefusedAlsoWhileItsOriginalIsMissing) {
