@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups of ZooKeeper's tree, and the other admin pages that do more than show figures."""
 
+import contextlib
 import http.client
 import json
 import random
@@ -32,6 +33,21 @@ class BeginImport:
     @classmethod
     def deserialize(cls, *_):
         return True
+
+
+@contextlib.contextmanager
+def without_fuzzy_snapshots(data):
+    """Hides the later snapshots until the block ends, so ZooKeeper starts from the empty one and replays its logs.
+    If a snapshot has a node but not yet its ACL, Debian's ZooKeeper exits or cannot read the node (ZOOKEEPER-4846)."""
+    hidden = {file: file.rename(file.with_name(f"hidden-{file.name}"))
+              for file in list(data.glob("version-2/snapshot.*")) if zxid_of(file) > 0}
+    yield
+    for file, place in hidden.items():
+        place.rename(file)
+
+
+def zxid_of(file):
+    return int(file.name.split(".")[1], 16)
 
 
 class Backup(unittest.TestCase):
@@ -213,16 +229,13 @@ class Backup(unittest.TestCase):
         data, logs = self.cluster.folder / "data", self.cluster.folder / "logs"
         data.mkdir()
         for method in ("snappy", "gz"):
-            with real_zookeeper(data, f"dataLogDir={logs}", "snapCount=100", "preAllocSize=64",
-                                f"snapshot.compression.method={method}") as port:
+            settings = f"dataLogDir={logs}", "snapCount=100", "preAllocSize=64", f"snapshot.compression.method={method}"
+            with without_fuzzy_snapshots(data), real_zookeeper(data, *settings) as port:
                 with session(f"127.0.0.1:{port}") as client:
                     self.write_all_kinds(f"127.0.0.1:{port}", client, f"/{method}")
                 with session(f"127.0.0.1:{port}") as client:
                     client.create(f"/{method}/last")
                     before, last_zxid = tree(client), client.last_zxid
-
-        def zxid_of(file):
-            return int(file.name.split(".")[1], 16)
 
         def oldest_first(files):
             return sorted(files, key=zxid_of)
