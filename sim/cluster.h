@@ -220,7 +220,7 @@ class Cluster {
   std::set<NodeId> removed_;                 // as far as any member has applied the log
   std::vector<std::unique_ptr<Node>> nodes_;
   // The newest version that members support until they are upgraded.
-  version::Version began_with_ = version::kSixth;
+  version::Version began_with_ = version::kSeventh;
   size_t repairs_ = 0;
 };
 

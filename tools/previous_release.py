@@ -8,8 +8,8 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# 0.4.0. docs/internals/adding.md#a-release says when this changes.
-COMMIT = "4696c9e3"
+# 0.5.0. docs/internals/adding.md#a-release says when this changes.
+COMMIT = "3de5e2a0"
 CHECKOUT = ROOT / f"build/previous/{COMMIT}"
 PROGRAMS = CHECKOUT / "build/release"
 PACKAGES = CHECKOUT / "build/packages"

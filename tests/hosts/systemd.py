@@ -109,7 +109,7 @@ class Year:
             self.wait_until_healthy()
             assert machine.run(files) == before
             self.load.wait_for_progress()
-        until(lambda: "format version 6" in self.admin("cairn status"), "the cluster has switched its formats")
+        until(lambda: "format version 7" in self.admin("cairn status"), "the cluster has switched its formats")
         self.run_job()
 
     def change_settings(self) -> None:

@@ -17,7 +17,7 @@ from cluster import BINARY, Cluster, wait_for
 from writer import Writer
 
 NEXT = pathlib.Path(os.environ.get("CAIRN_NEXT_BINARY", BINARY.with_name("cairn-next")))
-NEXT_VERSION = 7
+NEXT_VERSION = 8
 RISEN = f'the cluster has agreed on a version of its formats","version":{NEXT_VERSION}'
 PUBLISHED = "the cluster knows which formats this member speaks"
 NOT_UNDERSTOOD = "not understood"
@@ -109,7 +109,7 @@ class Upgrade(unittest.TestCase):
         launch(member, BINARY)
 
         def refused():
-            return "this program speaks 1 to 6: start the program that this member had before" in member.log_text()
+            return "this program speaks 1 to 7: start the program that this member had before" in member.log_text()
         wait_for(refused, "the older program is refused", explain=members.logs)
         member.usual_statuses = (1,)  # it may end by itself at this very moment
         member.kill()

@@ -6,9 +6,9 @@
 
 #include "src/base/types.h"
 
-// Builds with this set to 7 are for upgrade tests: docs/operating/versions.md, "How it is tested".
+// Builds with this set to 8 are for upgrade tests: docs/operating/versions.md, "How it is tested".
 #ifndef CAIRN_FORMAT_VERSION
-#define CAIRN_FORMAT_VERSION 6
+#define CAIRN_FORMAT_VERSION 7
 #endif
 
 namespace cairn::version {
@@ -29,8 +29,10 @@ inline constexpr Version kObjects{4};
 inline constexpr Version kFifth{5};
 // What release 0.5.0 adds. Each feature names it with a constant of its own, beside its format.
 inline constexpr Version kSixth{6};
+// What release 0.6.0 adds, named in the same way.
+inline constexpr Version kSeventh{7};
 // Stands in for the next version in upgrade tests. Never released.
-inline constexpr Version kRehearsal{7};
+inline constexpr Version kRehearsal{8};
 
 // The features of kFifth.
 inline constexpr Version kBatchedWrites = kFifth;

@@ -49,7 +49,7 @@ class Pair : public member::TrioBase {
     if (i == kWitness) return StartWitness();
     Start(i, [this, i](member::MemberOptions& options, env::sim::Process& process) {
       options.replica = settings_;
-      options.speaks.highest = version::kSixth;
+      options.speaks.highest = version::kSeventh;
       options.membership.strict_reconfig_check = false;
       options.comparison.first_after = options.comparison.interval = env::seconds(20);
       options.restart = [] { ADD_FAILURE() << "nothing damages a member with data here"; };
@@ -128,7 +128,7 @@ class Pair : public member::TrioBase {
       Options options;
       options.cluster = cluster_;
       options.name = "w";
-      options.highest_version = version::kSixth;
+      options.highest_version = version::kSeventh;
       options.replica = {settings_};
       options.replica.self = first_[kWitness].id;
       options.members = first_;

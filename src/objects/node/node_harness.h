@@ -24,7 +24,7 @@ class NodesBase : public member::TrioBase {
   // A test whose hooks use its own fields calls End() in its own destructor.
   ~NodesBase() { End(); }
 
-  void StartNode(size_t i, version::Version speaks = version::kSixth) {
+  void StartNode(size_t i, version::Version speaks = version::kSeventh) {
     Start(i, [this, i, speaks](member::MemberOptions& options, env::sim::Process& process) {
       options.name = "m" + std::to_string(i);
       options.speaks.highest = speaks;

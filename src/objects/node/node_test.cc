@@ -179,7 +179,7 @@ TEST_F(NodeTest, TheDisksOfOneMachineGetCopiesOnceAllMembersKnowOfThat) {
 }
 
 TEST_F(NodeTest, AMemberWithADamagedDefaultStoreKnowsTheClustersVersion) {
-  EXPECT_EQ(ExpectThreeCopiesThroughDamage(version::kSixth), version::kSixth);
+  EXPECT_EQ(ExpectThreeCopiesThroughDamage(version::kSeventh), version::kSeventh);
 }
 
 TEST_F(NodeTest, AMemberThatDoesNotKnowTheClustersVersionKeepsItsCopies) {

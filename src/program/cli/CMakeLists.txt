@@ -21,7 +21,7 @@ set_target_properties(cairn PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY
 # The same program with one more format version, for upgrade tests (docs/operating/versions.md). Never
 # installed.
 add_executable(cairn-next main.cc)
-target_compile_definitions(cairn-next PRIVATE CAIRN_FORMAT_VERSION=7)
+target_compile_definitions(cairn-next PRIVATE CAIRN_FORMAT_VERSION=8)
 target_link_libraries(cairn-next PRIVATE cairn_cli cairn_server cairn_witness_process cairn_env_posix cairn_flags)
 if(NOT CAIRN_SANITIZE)
   target_link_libraries(cairn-next PRIVATE PkgConfig::JEMALLOC)

@@ -199,7 +199,8 @@ class Upgrade : public Groups, public ::testing::WithParamInterface<version::Ran
 INSTANTIATE_TEST_SUITE_P(Versions, Upgrade,
                          ::testing::Values(version::Range{version::kObjects, version::kSixth},
                                            version::Range{version::kFifth, version::kSixth},
-                                           version::Range{version::kSixth, version::kRehearsal}));
+                                           version::Range{version::kSixth, version::kSeventh},
+                                           version::Range{version::kSeventh, version::kRehearsal}));
 
 TEST_P(Upgrade, AMemberThatWentBackTooLateHearsNothingOfItsStores) {
   Replace(2, new_);

@@ -50,7 +50,7 @@ class ClusterHarness : public member::TrioBase {
   // Starts a member that is down.
   void Run(size_t i) {
     Start(i, [this](member::MemberOptions& options, env::sim::Process& process) {
-      options.speaks.highest = version::kSixth;
+      options.speaks.highest = version::kSeventh;
       options.had_log = had_log_;
       options.membership.healthy_after = {};
       options.replica.ticks_per_heartbeat = 2;
