@@ -477,6 +477,24 @@ class Open(unittest.TestCase):
         browser.wait_for_text("#rows", "b249")
         self.assertEqual(browser.text("#rows a").splitlines(), ["a/", *keys[250:]])
 
+    def test_pages_of_versions_are_those_of_the_protocol(self):
+        self.s3.put("kept").ok()
+        self.addCleanup(lambda: self.s3.delete("kept").ok())
+        self.s3.put("kept/f100").ok()  # the version null
+        self.s3.put("kept", VERSIONING, query={"versioning": ""}).ok()
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda n: self.s3.put(f"kept/f{n:03}").ok(), [*range(210), *range(0, 210, 2)]))
+        listed = self.s3.get("kept", query={"versions": ""}).ok()
+        versions = list(zip(listed.all("Version/Key"), listed.all("Version/VersionId")))
+        for key, version in versions:
+            self.addCleanup(self.s3.delete, f"kept/{key}", query={"versionId": version})
+        self.assertEqual(len(versions), 316)
+        browser.open(self.member.client_url() + "/#/buckets/kept/versions")
+        browser.choose("Show more")
+        browser.wait_for_text("#rows", "f209")
+        self.assertEqual(list(zip(browser.text("#rows a").splitlines(), browser.text("#rows code").splitlines())),
+                         versions)
+
     def test_the_manual_shows_drawings_and_finds_anchors_and_moved_pages(self):
         def wait_at_top(selector):
             wait_for(lambda: browser.run("const y = document.querySelector(arguments[0])?.getBoundingClientRect().top;"

@@ -2,6 +2,7 @@
 
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/lists.h"
 #include "src/objects/client/long_write.h"
 #include "src/objects/client/session.h"
 
@@ -52,12 +53,19 @@ void BatchingClient::Later(Callback done, Answer answer) {
   }));
 }
 
-bool BatchingClient::BeginRead(Done<catalogpb::ReadReply>& done) {
+bool BatchingClient::BeginRead(const catalogpb::Read& read, Done<catalogpb::ReadReply>& done) {
   if (open_ >= options_.max_open_requests) {
     Later(std::move(done), TooManyOpen());
     return false;
   }
   ++open_;
+  if (read.has_list_versions()) {
+    done = [limit = read.list_versions().limit(),
+            then = std::move(done)](Result<catalogpb::ReadReply> reply) mutable {
+      if (reply.ok() && reply->versioned()) JoinVersions(limit, &*reply);
+      then(std::move(reply));
+    };
+  }
   return true;
 }
 

@@ -23,8 +23,9 @@ class BatchingClient : public Client {
  protected:
   BatchingClient(env::Executor& executor, const ClientOptions& options);
 
-  // False: too many requests are open, and `done` has been taken to say so.
-  bool BeginRead(Done<catalogpb::ReadReply>& done);
+  // False: too many requests are open, and `done` has been taken to say so. True: `done` now
+  // makes one page of a list of versions, so that this loop sorts them and not the store's.
+  bool BeginRead(const catalogpb::Read& read, Done<catalogpb::ReadReply>& done);
   void EndRead() { --open_; }
   // Flush runs at the end of this turn, after its writes have been proposed.
   void RequestFlush() { end_turn_.Request(); }

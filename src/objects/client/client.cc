@@ -40,7 +40,7 @@ class TurnClient final : public BatchingClient {
   bool serves() const override { return serves_; }
 
   void Read(catalogpb::Read read, Done<catalogpb::ReadReply> done) override {
-    if (BeginRead(done)) Queue(StoreCall::Read{std::move(read)}).read = std::move(done);
+    if (BeginRead(read, done)) Queue(StoreCall::Read{std::move(read)}).read = std::move(done);
   }
 
   // These have no limit here. The session bounds them, and its lease must outlast an overload.

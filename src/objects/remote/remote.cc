@@ -21,7 +21,7 @@ class RemoteClient final : public BatchingClient {
   bool serves() const override { return link_.has_member(); }
 
   void Read(catalogpb::Read read, Done<catalogpb::ReadReply> done) override {
-    if (!BeginRead(done)) return;
+    if (!BeginRead(read, done)) return;
     link_.Call(FrameType::kCatalogRead, read.SerializeAsString(),
                [this, done = std::move(done)](const Result<std::string>& bytes) mutable {
                  EndRead();

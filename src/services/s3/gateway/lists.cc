@@ -1,6 +1,4 @@
 // The lists of a bucket's objects, versions and uploads, and of an upload's parts.
-#include "src/objects/catalog/lists.h"
-
 #include <string>
 #include <utility>
 
@@ -132,8 +130,7 @@ env::Routine<> ListKeys(Call& call, std::string_view root, std::string_view afte
     }
     list.set_after_version(*version);
   }
-  catalogpb::ReadReply reply = co_await call.Read(std::move(read));
-  if (reply.versioned()) objects::JoinVersions(limit, &reply);
+  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
   ListPage page(call, root, reply, limit);
   fill(page);
   page.Finish();

@@ -79,13 +79,12 @@ function openBucket(root, target, view, prefix, signal) {
     // A policy may allow only the list.
     bucket = await call("buckets", { target }).then(({ buckets }) => buckets[0], () => null);
     show(top, bucket && !single && summary(bucket));
-    const { folders, objects, next } = await call("objects", { target, key: prefix, versions: +versions, ...from });
-    const last = objects.at(-1);
+    const { folders, objects, next, next_version } =
+      await call("objects", { target, key: prefix, versions: +versions, ...from });
     const items = [...folders.map((key) => ({ key })), ...objects.map((o) => (versions ? o : { ...o, version: "" }))];
     return {
       items: items.filter(({ key }) => !single || key === prefix),
-      next: next && (!single || next === prefix) &&
-        { after: next, after_version: versions && last?.key === next ? last.version : "" },
+      next: next && (!single || next === prefix) && { after: next, after_version: next_version },
     };
   }
   const columns = {

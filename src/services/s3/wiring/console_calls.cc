@@ -207,7 +207,8 @@ ConsoleAnswer ShowObjects(ConsoleVisit& visit) {
     rows.push_back(row.End());
   }
   JsonObject page;
-  if (reply->truncated()) page.Text("next", reply->next());
+  if (reply->truncated())
+    page.Text("next", reply->next()).Text("next_version", VersionText(reply->next_id()));
   co_return page.List("folders", folders).List("objects", rows).End();
 }
 
