@@ -63,9 +63,10 @@ class Events(S3Case):
         def rules():
             return self.s3.get(self.bucket, query={"notification": ""}).ok()
         receiver = self.subscribed()
-        for wrong in ({"webhook": "unknown"}, {"events": ["s3:Odd"]}, {"events": []}, {"infix": "x"}):
+        for wrong in ({"webhook": "unknown"}, {"events": ["s3:Odd"]}, {"events": []}, {"infix": "x"},
+                      {"prefix": "a*/b"}, {"suffix": ".c?v"}, {"suffix": "z*"}):
             self.assertEqual(subscribe(self.s3, self.bucket, **{"webhook": self.bucket, **wrong}).status, 400, wrong)
-        subscribe(self.s3, self.bucket, self.bucket, [DELETE, "s3:ObjectAccessed:*"], Prefix="a", suffix="z").ok()
+        subscribe(self.s3, self.bucket, self.bucket, [DELETE, "s3:ObjectAccessed:*"], Prefix="a*", suffix="*z").ok()
         self.assertEqual(rules().all("QueueConfiguration/Filter/S3Key/FilterRule/Value"), ["a", "z"])
         receiver.status = 500
         for key in ("a", "z", "a-z"):
@@ -117,7 +118,9 @@ class Events(S3Case):
             with Stream(watcher, bucket) as whole:
                 self.assertEqual(whole.response.status, 403)
         tenant = self.cluster.client(key=self.cluster.add_key("tenant", "--account=tenant"))
-        own = self.enterContext(Stream(watcher, self.bucket, prefix="own/"))
+        own = self.enterContext(Stream(watcher, self.bucket, prefix="own/*"))
+        with Stream(watcher, self.bucket, prefix="own/*/a") as pattern:
+            self.assertEqual(pattern.response.status, 400)
         of_tenant = self.enterContext(Stream(tenant, "", [DELETE, PUT]))
         for name in ("foreign", "own/a b"):
             self.s3.put(self.path(name)).ok()

@@ -32,7 +32,7 @@ MaybeError ReadKeyFilter(const XmlElement& element, catalogpb::EventFilter* filt
         return BadEventRule("the " + name + " is longer than a key can be");
     }
   }
-  return std::nullopt;
+  return RemoveWildcards(filter);
 }
 
 MaybeError ReadEventRule(const XmlElement& element, catalogpb::EventRules::Rule* rule) {
@@ -83,6 +83,20 @@ MaybeError AddEventName(std::string_view name, catalogpb::EventFilter* filter) {
                         "; try s3:ObjectCreated:* or s3:ObjectRemoved:*");
   }
   filter->set_kinds(filter->kinds() | *kinds);
+  return std::nullopt;
+}
+
+MaybeError RemoveWildcards(catalogpb::EventFilter* filter) {
+  std::string& prefix = *filter->mutable_prefix();
+  std::string& suffix = *filter->mutable_suffix();
+  prefix.erase(prefix.find_last_not_of('*') + 1);
+  suffix.erase(0, suffix.find_first_not_of('*'));
+  for (const std::string* text : {&prefix, &suffix}) {
+    if (text->find_first_of("*?") == std::string::npos) continue;
+    return BadEventRule("the filter " + Quoted(*text) +
+                        " has a wildcard; give the text before it as the prefix, and the text "
+                        "after it as the suffix");
+  }
   return std::nullopt;
 }
 

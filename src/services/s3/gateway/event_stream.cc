@@ -34,6 +34,7 @@ MaybeError ReadStreamOrder(const Request& request, StreamOrder* order) {
   }
   order->filter.set_prefix(std::string(request.Query("prefix").value_or("")));
   order->filter.set_suffix(std::string(request.Query("suffix").value_or("")));
+  if (MaybeError error = RemoveWildcards(&order->filter)) return error;
   const auto ping = request.Query("ping");
   if (!ping) return std::nullopt;
   const uint64_t seconds = ParseNumber(*ping).value_or(0);
