@@ -95,6 +95,7 @@ class Coding(unittest.TestCase):
             self.read(cluster)
             self.assertTrue(cluster.client().read("bucket/direct") == direct)
             cluster.wait_status("0 disks, 0 machines or 0 zones may fail")
+            self.assertIn("the check is incomplete", cluster.must("objects", "check", status=3))
             for disk in lost:
                 nodes[disk].start()
             wait_for(lambda: all(fragments([disk]) for disk in lost), "fragments are rebuilt", explain=cluster.logs)

@@ -40,24 +40,25 @@ constexpr frontend::Flag kLastCopyFlag = {
 }  // namespace
 
 frontend::Command DiskCommand() {
-  return {"disk",
-          frontend::Task::kObjects,
-          "the disks for objects and files",
-          R"(To add a disk, give --disk to `cairn server` or `cairn data-node`. With
+  return {
+      "disk",
+      frontend::Task::kObjects,
+      "the disks for objects and files",
+      R"(To add a disk, give --disk to `cairn server` or `cairn data-node`. With
 authentication on, this needs the role root of the default store. See docs/operating/disks.md.)",
-          {{"ls", "", "list all disks", AsRoot<ListDisks>},
-           {"status", "NODE [PATH]", "show one disk, or all of a machine", AsRoot<ListDisks>},
-           {"drain", "NODE [PATH]", "move the disks' replicas to other disks, and wait",
-            AsRoot<DrainDisks>},
-           {"rm", "NODE PATH", "forget a disk that does not answer", AsRoot<RemoveDisks>}},
-          {{"ls status", {client::kJsonFlag}},
-           {"drain",
-            {{"no-wait", "", "start the drain, and return"},
-             {"cancel", "", "use the disks again, and forget faults and clones"},
-             {"fewer-copies", "", "drain even if too few machines remain for all replicas"}}},
-           {"rm", {client::kYesFlag, kLastCopyFlag}},
-           client::ConnectionFlags()},
-          "cairn disk drain m2 /mnt/disk1"};
+      {{"ls", "", "list all disks", AsRoot<ListDisks>},
+       {"status", "NODE [PATH]", "show one disk, or all of a machine", AsRoot<ListDisks>},
+       {"drain", "NODE [PATH]", "move the disks' replicas to other disks, and wait",
+        AsRoot<DrainDisks>},
+       {"rm", "NODE PATH", "forget a disk that does not answer", AsRoot<RemoveDisks>}},
+      {{"ls status", {client::kJsonFlag}},
+       {"drain",
+        {{"no-wait", "", "start the drain, and return"},
+         {"cancel", "", "use the disks again, and forget faults and clones"},
+         {"fewer-copies", "", "drain even if too few disks or machines remain for all replicas"}}},
+       {"rm", {client::kYesFlag, kLastCopyFlag}},
+       client::ConnectionFlags()},
+      "cairn disk drain m2 /mnt/disk1"};
 }
 
 frontend::Command NodeCommand() {
@@ -98,7 +99,7 @@ frontend::Command ObjectsCommand(Result<int> (*append)(const Invocation&)) {
       R"(`append` is a client of S3, and needs the variables that `cairn key create` prints; see
 docs/using/s3.md. With authentication on, the others need the role root of the default store. See
 docs/operating/objects.md and disks.md.)",
-      {{"check", "", "read all replicas; fail if an object has lost bytes", AsRoot<CheckObjects>},
+      {{"check", "", "read all replicas; fail if bytes are lost, or a disk is away", CheckObjects},
        {"coding", "[SCHEME]", "show erasure coding, or set it: auto, off, or 4+2, say",
         AsRoot<ShowOrSetCoding>},
        {"drop-lost", "", "delete the objects and files that have lost bytes", AsRoot<DropLost>},
@@ -122,7 +123,10 @@ docs/operating/objects.md and disks.md.)",
        {"append", {kEndpointUrlFlag}},
        {"drop-lost release", {{"yes", "", "do not ask; scripts need this for drop-lost"}}},
        client::ConnectionFlags("check coding drop-lost rotate-key resume release disarm")},
-      "tail -F app.log | cairn objects append s3://logs/app"};
+      "tail -F app.log | cairn objects append s3://logs/app",
+      "0 if it is done. 1 if not; the message says why. 2 if the command line is wrong. 3 if "
+      "`check` "
+      "has found no loss, but could not read every copy."};
 }
 
 }  // namespace cairn::objects

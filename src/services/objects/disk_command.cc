@@ -25,6 +25,8 @@ using ListedDisk = cairnpb::Objects::Disk;
 using monitor::Counted;
 using monitor::Printable;
 
+constexpr int kIncompleteCheck = 3;  // an exit status
+
 // Paces the questions of a command that waits, and tells people on stderr how far it is.
 class Waiting {
  public:
@@ -127,6 +129,19 @@ void SaySummary(const diskspb::CheckReport& report, bool deleted) {
                   Counted(orphans.files(), "orphan", "orphans") + " on the disk " +
                   Printable(orphans.path() + " of " + orphans.node()));
   }
+}
+
+Status LossOf(const diskspb::CheckReport& report, const HarmCounts& counts) {
+  uint64_t harmed = 0;
+  for (const auto& [harm, count] : counts) harmed += count;
+  if (harmed > 0) {
+    return {StatusCode::kDataLoss, Counted(harmed, "object lacks", "objects lack") +
+                                       " bytes; see docs/operating/disks.md#the-check"};
+  }
+  if (report.lost_blocks() == 0) return OkStatus();
+  return {StatusCode::kDataLoss,
+          "no object lacks bytes, but the trash, a job or a file system lacks " +
+              Counted(report.lost_blocks(), "block", "blocks")};
 }
 
 // Prints the objects that are harmed, and returns the last report.
@@ -276,24 +291,23 @@ Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call) {
   return monitor::CodingLine(*figures) + "\n";
 }
 
-Printed CheckObjects(RootClient& cluster, const Invocation& call) {
+Result<int> CheckObjects(const Invocation& call) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return client::Finish(cluster.status());
   diskspb::CheckRequest request;
   request.set_quick(call.On("quick"));
   request.set_delete_orphans(call.On("delete-orphans"));
   HarmCounts counts;
-  const Result<diskspb::CheckReport> report = RunCheck(cluster, request, &counts);
-  if (!report.ok()) return report.status();
+  const Result<diskspb::CheckReport> report = RunCheck(**cluster, request, &counts);
+  if (!report.ok()) return client::Finish(report.status());
   SaySummary(*report, request.delete_orphans());
-  uint64_t harmed = 0;
-  for (const auto& [harm, count] : counts) harmed += count;
-  if (harmed > 0) {
-    return Status(StatusCode::kDataLoss, Counted(harmed, "object lacks", "objects lack") +
-                                             " bytes; see docs/operating/disks.md#the-check");
-  }
-  if (report->lost_blocks() == 0) return std::string("no object has lost bytes\n");
-  return Status(StatusCode::kDataLoss,
-                "no object lacks bytes, but the trash, a job or a file system lacks " +
-                    Counted(report->lost_blocks(), "block", "blocks"));
+  if (Status lost = LossOf(*report, counts); !lost.ok()) return client::Finish(lost);
+  if (report->partly_read_extents() == 0 && report->unread_disks() == 0)
+    return client::Finish(std::string("no object has lost bytes\n"));
+  return frontend::Complain(
+      "the check is incomplete, but the copies that answered have all bytes; bring back the disks "
+      "that `cairn disk ls` shows as away, or give them up with `cairn disk rm`, and check again",
+      kIncompleteCheck);
 }
 
 Printed DropLost(RootClient& cluster, const Invocation& call) {

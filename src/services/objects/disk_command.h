@@ -14,6 +14,6 @@ Printed ListNodes(RootClient& cluster, const Invocation& call);
 
 Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call);
 Printed DropLost(RootClient& cluster, const Invocation& call);
-Printed CheckObjects(RootClient& cluster, const Invocation& call);
+Result<int> CheckObjects(const Invocation& call);
 
 }  // namespace cairn::objects

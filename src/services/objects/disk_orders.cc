@@ -64,8 +64,7 @@ Status MayDrain(const Figures& figures, const std::vector<uint64_t>& chosen, boo
   }
   const uint32_t wanted = WantedCopies(after);
   if (wanted < figures.wanted_copies) {
-    // The flag is for losing a machine. The only one may give up a disk.
-    if (fewer_copies || CountMachines(figures.nodes) == 1) return OkStatus();
+    if (fewer_copies) return OkStatus();
     return NotNow("each byte would then have " + monitor::Counted(wanted, "copy", "copies") +
                   " instead of " + std::to_string(figures.wanted_copies) +
                   "; add a disk or a machine first, or give --fewer-copies");

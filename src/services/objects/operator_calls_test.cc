@@ -87,5 +87,27 @@ TEST(DiskOrders, DrainingTheSecondMachineNeedsConsentEvenIfAllCopiesStay) {
   EXPECT_TRUE(OrderDrain(figures, choice).ok());
 }
 
+TEST(DiskOrders, TheOnlyMachineNeedsConsentToKeepFewerCopies) {
+  pb::NodeRecord node;
+  node.set_name("a");
+  node.set_shares_machines(true);
+  node.set_disk_copies(2);
+  for (const uint64_t id : {1, 2}) {
+    pb::DiskRecord& disk = *node.add_disks();
+    disk.set_id(id);
+    disk.set_path("/disk" + std::to_string(id));
+    disk.set_state(pb::DiskRecord::UP);
+  }
+  Figures figures;
+  figures.nodes = NodeRecords(std::vector{node});
+  figures.wanted_copies = 2;
+  diskspb::Choice choice;
+  choice.set_node("a");
+  choice.set_path("/disk2");
+  EXPECT_EQ(OrderDrain(figures, choice).status().code(), StatusCode::kFailedPrecondition);
+  choice.set_fewer_copies(true);
+  EXPECT_TRUE(OrderDrain(figures, choice).ok());
+}
+
 }  // namespace
 }  // namespace cairn::objects::operator_calls_test

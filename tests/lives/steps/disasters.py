@@ -28,7 +28,7 @@ def choose_survivor(admin, world):
 
 def resume(admin, world):
     """The last steps of a restore and of a recovery."""
-    admin.cairn("objects", "check")
+    admin.cairn("objects", "check", passing="incomplete")
     admin.cairn("objects", "resume")
     checks.await_whole(world)
     backups.make_first_backup(admin, world)

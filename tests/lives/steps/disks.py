@@ -114,9 +114,9 @@ def rot_disk(admin, world):
 
 @step(weight=0.5, lock="things")
 def check_bytes(admin, world):
-    admin.cairn("objects", "check")
+    admin.cairn("objects", "check", passing="incomplete")
     for client in world.clients_of(Files):
-        admin.cairn("fs", "fsck", client.name)
+        admin.cairn("fs", "fsck", client.name, passing="incomplete")
 
 
 @step(weight=2, lock="machines")
