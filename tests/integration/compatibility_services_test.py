@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Today's program opens what a release has stored in its sharded stores, objects, jobs, file systems, volumes and
-pairs, and the files of its `cairn init`. compatibility_test.py has the rest."""
+pairs, the files of its `cairn init`, and its standbys. compatibility_test.py has the rest."""
 
 import datetime
 import json
@@ -8,6 +8,7 @@ import re
 import time
 import unittest
 
+import kept_sites
 import mounts
 import needs
 from cluster import run_cairn, wait_for
@@ -15,6 +16,7 @@ from kept_data import recorded
 from kept_installation import Installation
 from kept_services import COUNTS, Services, body, summary
 from s3_client import MIB, etag_of
+from standbys import must
 
 needs.program("bubblewrap", "bwrap")
 needs.program("fuse3", "fusermount3")
@@ -177,6 +179,25 @@ class Installed(unittest.TestCase):
                 machine.must("backup", *machine.repository)
                 machine.must("repository", "check", *machine.repository)
                 machine.must("objects", "check")
+
+
+class Sites(unittest.TestCase):
+    def test_a_standby_catches_up_and_takes_over(self):
+        self.check(kept_sites.Site.promote)
+
+    def test_a_repository_with_links_is_restored_whole(self):
+        self.check(kept_sites.Site.restore)
+
+    def check(self, start):
+        for record in recorded("sites.tar.xz"):
+            with self.subTest(record), kept_sites.Site(record.parent) as site:
+                site.unpack()
+                start(site)
+                self.assertTrue(kept_sites.read(site) == kept_sites.expected())
+                kept_sites.change(site, "today")
+                self.assertTrue(kept_sites.read(site) == kept_sites.expected((*kept_sites.CHANGES, "today")))
+                for words in ("backup", "repository check"):
+                    must(site, *words.split(), *site.repository)
 
 
 if __name__ == "__main__":

@@ -21,8 +21,8 @@ import kept_stores
 from znodes import session
 
 ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
-FORMAT_VERSION = 6
-RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4, "4696c9e3": 5}
+FORMAT_VERSION = 7
+RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4, "4696c9e3": 5, "3de5e2a0": 6}
 OPENING_S = 60  # time until the leases are read
 LIFTED_LIMIT = "/flags/busy-store-rate: was '5000', is '0'"  # no client can depend on being slowed down
 FEWER_THREADS = "/flags/group-loops: was 'auto', is '1'"  # no client can tell

@@ -14,6 +14,7 @@ that the release's format version has:
 - witness-*.tar.xz, witness.json: and for two machines with a witness
 - services.tar.xz, services.json, restored.json: and for all later services, and for a backup of them
 - installation.tar.xz, installation.json: and for the files of `cairn init`, with a closed cluster and a repository
+- sites.tar.xz: a repository with links, and a standby
 - group.tar.xz, group.json: and for two nodes of the library
 - surface.json: what BINARY offers to its users
 - the library's examples that have changed since the last release
@@ -37,6 +38,7 @@ import kept_data
 import kept_installation
 import kept_nodes
 import kept_services
+import kept_sites
 import kept_stores
 import kept_users
 import kept_witness
@@ -326,6 +328,9 @@ def main(binary, name):
         kept_nodes.make(cluster.BINARY.parent / "libcairn-c-tls.so.1", surface.ROOT / "examples/python", folder)
     if version >= 5:
         record_installation(folder)
+    if version >= 6:
+        with kept_sites.Site(folder) as standby:
+            standby.make()
     record_data(folder)
 
 
