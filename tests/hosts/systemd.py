@@ -163,12 +163,9 @@ class Year:
 
     def move(self) -> None:
         """a new machine and one of the previous release get new addresses"""
-        one_line = "sed -i 's/^address:.*/address: {}/' /etc/cairn.yml"
-        # The files of 0.4.0 list each URL.
-        all_urls = "sed -Ei -e '/-urls?:/d' -e '1a address: {}' /etc/cairn.yml /etc/cairn/worker.yml"
-        for machine, edit in (self.members[-1], one_line), (self.members[2], all_urls):
+        for machine in self.members[-1], self.members[2]:
             new = f"10.0.0.1{machine.name[1:]:0>2}"
-            machine.run(edit.format(new))
+            machine.run(f"sed -i 's/^address:.*/address: {new}/' /etc/cairn.yml")
             booted.shut_down(machine)
             machine.set_address(new)
             booted.boot(machine)

@@ -21,11 +21,8 @@ def warnings(site, report, ignored=()):
     if len(site.machines()) < 3 or objects.get("coded_extents"):
         lasting.add("objects_share_machines")
 
-    def warns(problem):
-        # 0.4.0 calls it only a note that jobs wait for a worker.
-        return problem["severity"] != "note" or (problem["code"] == "jobs_no_worker" and report["format_version"] < 6)
     return [f"{problem['code']}: {problem['what']}" for problem in report["problems"]
-            if warns(problem) and problem["code"] not in {*lasting, *ignored}]
+            if problem["severity"] != "note" and problem["code"] not in {*lasting, *ignored}]
 
 
 def check_ends(world):

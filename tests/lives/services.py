@@ -282,8 +282,7 @@ class Files(Service):
         paths = [self.mount(name) for _ in range(1 if snapshot or self.user != self.site.root else 2)]
         self.folders = [path / ".snapshots" / snapshot if snapshot else path for path in paths]
         self.agent = Agent(self)
-        # The previous release's mounts are known to give zeros to followers.
-        self.has_followers = self.site.shape.followers and self.site.binary == self.world.binary
+        self.has_followers = self.site.shape.followers
 
     def mount(self, name):
         path = self.site.folder / self.world.new_name("mount")

@@ -173,6 +173,3 @@ class World:
             for client in list(self.clients):
                 turns.enter_context(client.turn)
             yield
-
-    def is_upgraded(self):
-        return self.site.binary == self.binary

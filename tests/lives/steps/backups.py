@@ -86,13 +86,13 @@ def make_first_backup(admin, world):
     world.backup_row = [row for row in listed(admin, world) if row["made_by"] == "command"][-1]
 
 
-@step(on_previous=False)
+@step()
 def prune(admin, world):
     admin.cairn("repository", "prune", place(world), f"--keep=last={admin.choose([1, 2])}", "--yes")
     admin.cairn("repository", "check", place(world))
 
 
-@step(lock="things keys", on_previous=False)
+@step(lock="things keys")
 def try_backup(admin, world):
     """Restores a second cluster with the same settings, beside the first, and reads everything there."""
     began, saved = world.backup_began, saved_clients(world)
@@ -108,7 +108,7 @@ def try_backup(admin, world):
     admin.erase(member.data_dir, *member.disks)
 
 
-@step(weight=2, lock="keys", on_previous=False)
+@step(weight=2, lock="keys")
 def restore_part(admin, world):
     require_room(admin, world)
     began, saved = world.backup_began, saved_clients(world)

@@ -105,8 +105,8 @@ def rot_disk(admin, world):
     checks.check_data(world)
     check_bytes(admin, world)
     admin.cairn("disk", "drain", machine.name, disk, "--cancel")  # or else the faults add up to a failing disk
-    # The bits may have hit only deleted bytes, which nobody reads. The previous release does not log all damage.
-    if world.is_upgraded() and found is not None and (bad_blocks(world) or 0) > found:
+    # The bits may have hit only deleted bytes, which nobody reads.
+    if found is not None and (bad_blocks(world) or 0) > found:
         world.count("warnings")
         if damage_reports(world, disk) == reports:
             world.fail(HEALTH, "damage", f"the cluster has found bad blocks, but no member's log names {disk}")
@@ -127,12 +127,12 @@ def code(admin, world):
     places = len(machines) if len(machines) > 1 else len(machines[0].disks)
     schemes = [f"{data}+{parity}" for data, parity in ((2, 1), (2, 2), (3, 2), (4, 2)) if data + parity <= places]
     admin.cairn("objects", "coding", admin.choose(["auto", *schemes]), "--after=0s",
-                *admin.choose([[], ["--copies-first"]] if world.is_upgraded() else [[]]))
+                *admin.choose([[], ["--copies-first"]]))
     admin.tell(f"# 68 MB go to large in {client}")
     world.insist("a large upload", lambda: client.write("large", 68_000_000))
 
 
-@step(weight=2, needs="encrypted", lock="keys", on_previous=False)
+@step(weight=2, needs="encrypted", lock="keys")
 def rotate_key(admin, world):
     """The operator puts the new key anywhere in the file, and drops the others once the command has succeeded."""
     def rotate(keys, **patterns):

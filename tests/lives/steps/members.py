@@ -29,9 +29,9 @@ def admit_nodes(admin, nodes):
         admin.start(node)
 
 
-def uses_cairn(admin, world):
-    """Operators use both programs, but the previous release has only etcd's commands."""
-    return world.is_upgraded() and admin.choose([True, False])
+def uses_cairn(admin):
+    """Operators use both programs."""
+    return admin.choose([True, False])
 
 
 def await_role(world, member, *roles):
@@ -42,7 +42,7 @@ def await_role(world, member, *roles):
 
 
 def admit(admin, world, member, learner=False):
-    program = "cairn" if uses_cairn(admin, world) else "etcdctl"
+    program = "cairn" if uses_cairn(admin) else "etcdctl"
     admin.command(program, "member", "add", member.name, f"--peer-urls={member.peer_url()}",
                   *(["--learner"] if learner else []), done="already exist")
     member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in [*world.site.members, member])
@@ -69,7 +69,7 @@ def id_of(world, member):
 
 def expel(admin, world, member):
     world.site.members = [each for each in world.site.members if each is not member]
-    if uses_cairn(admin, world):
+    if uses_cairn(admin):
         admin.cairn("member", "rm", member.name, "--yes", done="there is no member")
     else:
         admin.command("etcdctl", "member", "remove", id_of(world, member), done="member not found")
@@ -99,7 +99,7 @@ def remove_member(admin, world):
     admin.erase(member.data_dir, *member.disks)
 
 
-@step(needs="pki", fault=True, alone=True, on_previous=False)
+@step(needs="pki", fault=True, alone=True)
 def leave_cluster(admin, world):
     """Lives start members by flags, so this first writes the files that `cairn join` would have left."""
     admin.require(len(world.site.members) >= 3 and spare_members(world), "a store would lose its majority")
@@ -135,7 +135,7 @@ def lose_data(admin, world, member, state):
     admin.start(member)
 
 
-@step(fault=True, lock="machines", on_previous=False)
+@step(fault=True, lock="machines")
 def replace_waiting_member(admin, world):
     member = admin.take(world.site.members)
     lose_data(admin, world, member, "existing")
@@ -144,7 +144,7 @@ def replace_waiting_member(admin, world):
     await_role(world, member, "follower", "leader")
 
 
-@step(fault=True, alone=True, on_previous=False)
+@step(fault=True, alone=True)
 def member_replaces_itself(admin, world):
     """One other member with `auto` is enough. Either of the two may crash at any point."""
     admin.require(spare_members(world), "a store would lose its majority")
@@ -163,7 +163,7 @@ def member_replaces_itself(admin, world):
     member.state, granter.state = "existing", usual
 
 
-@step(fault=True, alone=True, on_previous=False)
+@step(fault=True, alone=True)
 def move_member(admin, world):
     """Only its peer port changes, so that the clients need not follow."""
     member = admin.take(world.site.members)
@@ -180,7 +180,7 @@ def move_member(admin, world):
     id_of(world, member)
 
 
-@step(fault=True, lock="machines", on_previous=False)
+@step(fault=True, lock="machines")
 def hand_over(admin, world):
     admin.cairn("store", "lead", "default", admin.take(world.site.members).name)
 

@@ -17,7 +17,7 @@ def change(admin, **values):
     return values
 
 
-@step(lock="settings", on_previous=False)
+@step(lock="settings")
 def change_settings(admin, world):
     """Every member follows, also one that the other step of the round has stopped, emptied or added."""
     quota, (mode, retention) = admin.random.randrange(3 << 30, 9 << 30), admin.choose(COMPACTIONS)
@@ -36,7 +36,7 @@ def change_settings(admin, world):
     world.wait(COMMAND, "`cairn settings ls` to show the new values", wrong)
 
 
-@step(lock="settings", on_previous=False)
+@step(lock="settings")
 def schedule_backups(admin, world):
     """The schedule may stay on. A later restore or recovery then pauses it, until this step comes again."""
     def scheduled():

@@ -44,7 +44,7 @@ def create_store(admin, world):
     world.add_client(kind, name)
 
 
-@step(lock="things", on_previous=False)
+@step(lock="things")
 def remove_store(admin, world):
     """The last one of each kind stays, and so does a file system with snapshots."""
     origins = {client.name.partition("@")[0] for client in world.clients if client.read_only}
@@ -108,8 +108,7 @@ def clone(admin, world):
     require_room(admin, world)
     origin, began = admin.take([client for client in world.clients if client.kind is Files]), moment()
     name = world.new_name("clone")
-    refusal = "cannot resume" if world.is_upgraded() else "is an incomplete copy"  # 0.4.0 gives another reason
-    words, patterns = ["cairn", "fs", "clone", origin.name, name], {"done": "is in use", "refused": refusal}
+    words, patterns = ["cairn", "fs", "clone", origin.name, name], {"done": "is in use", "refused": "cannot resume"}
     for tries in range(MOST_CLONE_TRIES):
         try:
             if tries == 0:

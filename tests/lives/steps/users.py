@@ -37,8 +37,7 @@ def draw_permission(admin, world):
         choices += [target, target.removesuffix("app/")]
     if kind in ("store", "bucket"):
         choices.append(f"{target}other")
-    # In the previous release, wide permissions for the default store are known to open file systems.
-    return admin.choose(choices) if world.is_upgraded() or kind != "store" else target
+    return admin.choose(choices)
 
 
 def give(admin, world, user):
@@ -92,7 +91,7 @@ def expect(text, said):
         raise Violation(COMMAND, f"the output lacks {text!r}: {said[-1000:]}")
 
 
-@step(needs="users", lock="users", on_previous=False)
+@step(needs="users", lock="users")
 def change_own_password(admin, world):
     """There and back, so the checks find out if a store has kept the password in between."""
     user = admin.take(world.users)
@@ -102,7 +101,7 @@ def change_own_password(admin, world):
                     done="authentication failed|old password is wrong")
 
 
-@step(needs="users", lock="users", on_previous=False)
+@step(needs="users", lock="users")
 def make_own_key(admin, world):
     user, name = admin.take(world.users), world.new_name("own")
     login = f"--user={user}:{password_of(user)}"
@@ -112,7 +111,7 @@ def make_own_key(admin, world):
     admin.cairn("key", "rm", name, "--yes", login, done="no key")
 
 
-@step(needs="users", alone=True, on_previous=False)
+@step(needs="users", alone=True)
 def get_client_file(admin, world):
     user = admin.take(world.users)
     file = f"--client-file={world.folder / user / 'client.yml'}"
@@ -122,7 +121,7 @@ def get_client_file(admin, world):
                                              "--command-timeout=30s", "--dial-timeout=5s"))
 
 
-@step(lock="policy", on_previous=False)
+@step(lock="policy")
 def set_policy(admin, world):
     for _ in range(5):
         statements = policies.draw(admin.random)
