@@ -114,6 +114,8 @@ SYSTEM_ALLOWED = {
         ({"dirent.h", "fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/stderr_log.h": ({"mutex"}, "is written by a task's thread, and read by others"),
     "src/services/jobs/wiring/cluster_command.cc": ({"csignal"}, "the process itself: names of signals"),
+    "src/services/volumes/sqlite/link_place.cc":
+        ({"fstream", "sys/stat.h", "sys/sysmacros.h"}, "finds the mount of a link file"),
     "src/services/volumes/sqlite/password_file.cc": ({"sys/stat.h"}, "must not open a file that the program locks"),
     "src/services/volumes/wiring/local_database.cc":
         ({"csignal", "cstdio", "fcntl.h", "linux/limits.h", "linux/posix_acl.h", "sys/stat.h", "sys/xattr.h",

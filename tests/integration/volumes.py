@@ -36,6 +36,7 @@ def write_link(path, name, members, **settings):
     endpoints = ",".join(m.client_url() for m in members)
     settings = {"endpoints": endpoints, "timeout": f"{PATIENCE_S}s", **credentials(endpoints), **settings}
     lines = [f"cairn-volume {name}", *(f"{key.replace('_', '-')}: {value}" for key, value in settings.items())]
+    lines.append(f"# written-as: {path}")
     pathlib.Path(path).write_text("\n".join(lines) + "\n", encoding="utf-8")
     return pathlib.Path(path)
 

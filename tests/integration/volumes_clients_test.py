@@ -15,6 +15,7 @@ import sqlite3
 import struct
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import better_sqlite3
@@ -111,8 +112,8 @@ class Programs(OnVolume):
     def test_other_databases_stay_as_they_are(self):
         local = self.folder / "local.db"
         self.assertEqual(shell(local, "pragma journal_mode=wal", "create table t(x)", "insert into t values(1)"), "wal")
-        shell(local, f"attach '{self.link}' as v", "begin", "create table v.t as select * from t",
-              "insert into main.t values(2)", "commit")
+        shell(local, f"attach '{self.link}' as v", "create table v.t as select * from t",
+              "insert into main.t values(2)")
         self.assertEqual(shell(local, "select sum(x) from t", LD_PRELOAD=""), "3")
         self.assertEqual(shell(self.link, "select sum(x) from t"), "1")
 
@@ -319,17 +320,6 @@ class Transactions(OnVolume):
                 self.assertEqual(outcome(late, "select x from t"), setting)
                 self.assertEqual(outcome(late, "insert into u values(4)"), None)
 
-    def test_an_attached_volume_with_exclusive_locking(self):
-        shell(self.link, "create table t(x)")
-        local = self.connect(":memory:")
-        local.executescript(f"attach '{self.link}' as v; pragma locking_mode=exclusive; insert into t values(1);"
-                            "begin; insert into t values(100); rollback; insert into t values(1);"
-                            "insert into t values(1)")
-        self.assertEqual(shell(self.link, "select sum(x) from t", "insert into t values(4)"), "3")
-        self.assertEqual(outcome(local, "insert into t values(200)"), "SQLITE_IOERR_WRITE")
-        self.assertRegex(outcome(local, "select sum(x) from t"), "^SQLITE_IOERR")
-        self.assertEqual(shell(self.link, "select sum(x) from t"), "7")
-
     def test_a_rollback_sends_nothing_in_any_mode(self):
         for mode, synchronous in zip(("delete", "truncate", "persist", "memory", "off", "wal"),
                                      itertools.cycle(("full", "off"))):
@@ -423,6 +413,80 @@ class Transactions(OnVolume):
             program.wait_for_line("outcome unknown")
             seen = wait_for(lambda: re.search(r"\((\d),\)", ask("select count(*) from t")), "an answer")[1]
         self.assertEqual(shell(self.link, "create table u(x)", "select count(*) from t"), seen)
+
+
+class Attached(OnVolume):
+    """Two databases in one connection. Each has a table t, whose only row is 0 at first."""
+
+    SUMS = "select (select sum(x) from a.t) || ' ' || (select sum(x) from b.t)"
+
+    @classmethod
+    def setUpClass(cls):
+        volumes.create(CLUSTER, "second")
+
+    def check_pair(self, database, kind, order):
+        other = self.new_link("second") if kind == "volume" else self.folder / f"{next(NUMBERS)}.db"
+        database.execute("pragma user_version=1")  # BEGIN IMMEDIATE changes an empty database
+        for name, file in zip("ab", [self.link, other][::order]):
+            database.executescript(f"attach '{file}' as {name}; drop table if exists {name}.t;"
+                                   f"create table {name}.t as select 0 x")
+        if kind != "volume":
+            setting = "locking_mode" if kind == "exclusive" else "journal_mode"
+            self.assertEqual(one(database, f"pragma {'ab'[::order][1]}.{setting}={kind}"), kind)
+        for begin in "begin", "begin exclusive":
+            database.executescript(f"{begin}; update a.t set x = x + 100; update b.t set x = x + 100")
+            self.assertEqual(outcome(database, "commit"), "SQLITE_IOERR_WRITE")
+            self.assertFalse(database.in_transaction)
+        self.assertEqual(one(database, self.SUMS), "0 0")
+        for begin, (to, source) in itertools.product(("begin", "begin immediate"), ("ab", "ba")):
+            database.executescript(f"{begin}; update {to}.t set x = (select x + 1 from {source}.t); commit")
+        self.assertEqual(one(database, self.SUMS), "3 4")
+        for super_journal in self.folder.glob("*-mj*"):
+            super_journal.unlink()
+            self.assertIn(kind, ("wal", "off"), "SQLite forgets it only if no journal names it")
+
+    def test_a_transaction_changes_one_of_them_or_none(self):
+        # Each kind comes before and after the volume. SQLite writes a super-journal only beside a main file.
+        for main, kind, order in itertools.product((":memory:", self.folder / "main.db"),
+                                                   ("volume", "delete", "wal", "memory", "off", "exclusive"), (1, -1)):
+            with self.subTest(main=main, kind=kind, order=order), contextlib.closing(volumes.connect(main)) as database:
+                self.check_pair(database, kind, order)
+
+    def test_an_open_cursor_keeps_no_refused_row(self):
+        shell(self.link, "create table t as select 0 x union all select 0 union all select 0")
+        database = self.connect(self.folder / "local.db")
+        database.executescript(f"create table u(x); attach '{self.link}' as v")
+        cursor = database.execute("select * from t")
+        database.execute("begin").execute("update t set x = 1").execute("insert into u values(1)")
+        self.assertEqual(outcome(database, "commit"), "SQLITE_IOERR_WRITE")
+        self.assertNotEqual(outcome(database, "select sum(x) from t"), 3)
+        cursor.close()
+        self.assertEqual(outcome(database, "select sum(x) + (select count(*) from u) from t"), 0)
+
+    def test_a_commit_in_the_second_phase_reports_its_failure(self):
+        link = volumes.create(CLUSTER, "tight", "--quota=1MiB", "--copies=1")
+        database = self.connect(link)
+        database.executescript(f"create table t(x); attach '{self.folder}/local.db' as l; create table l.u(x)")
+        for begin in "begin", "begin immediate":
+            database.execute(begin).execute("insert into t values(randomblob(6000000))")
+            self.assertEqual(outcome(database, "commit"), "SQLITE_FULL")
+            self.assertEqual(outcome(database, "select count(*) from t"), 0)
+
+    def test_exclusive_locking_reads_no_stale_rows(self):
+        shell(self.link, "create table t as select 0 x")
+        attach, exclusive = f"attach '{self.link}' as v", "pragma locking_mode=exclusive"
+        for main, steps in itertools.product((":memory:", self.folder / "main.db"),
+                                             ((attach, exclusive), (exclusive, attach))):
+            self.assertIn("PRAGMA main.locking_mode", shell(main, *steps, "select x from t", check=False).stderr)
+        database = self.connect(self.folder / "main.db")
+        database.executescript(f"pragma main.locking_mode=exclusive; {attach}; select x from t")
+        shell(self.link, "update t set x = 1")
+        self.assertEqual(one(database, "select x from t"), 1)
+
+    def test_a_writer_waits_only_for_its_busy_timeout(self):
+        self.connect().executescript("create table t(x); begin immediate")
+        late = self.connect(":memory:", timeout=0.05).execute(f"attach '{self.link}' as v")
+        self.assertEqual(outcome(late, "insert into t values(1)"), "SQLITE_BUSY")
 
 
 class Copies(OnVolume):
@@ -622,7 +686,7 @@ class Links(OnVolume):
                f"db.executescript('create table t(x); pragma cache_size=2; {ROWS.format(50, 1000)};'\n"
                "                 'begin; update t set x = zeroblob(1000)')\n"
                "os._exit(0)", former)
-        self.link.rename(former)
+        volumes.write_link(former, "shop", CLUSTER.members)
         self.assertEqual(shell(former, "insert into t values(1)", "select count(*) from t"), "1")
         self.assertTrue((self.folder / "former.db-journal").exists())
 
@@ -687,22 +751,49 @@ class Links(OnVolume):
         self.assertIn("locked", shell(local, ".timeout 0", "select * from t", check=False).stderr)
 
     def test_a_link_that_cannot_be_written_only_reads(self):
-        made, saved = self.folder / "made.db", self.folder / ".snapshots/monday/old.db"
+        made = self.folder / "made.db"
         self.assertEqual(CLUSTER.cairn("volume", "link", "shop", made).returncode, 0)
         shell(made, "create table t as select 7 x")
-        saved.parent.mkdir(parents=True)
-        saved.write_bytes(self.link.read_bytes())
         bound_by_modes = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
-        for link, left in (made, "1"), (saved, "1"), (self.link, "0"):
+        for link, left in (made, "1"), (self.link, "0"):
             link.chmod(0o444)
             script = 'sqlite3 "$0" "delete from t"; sqlite3 "$0" "select count(*) from t"'
             self.assertEqual(run(*bound_by_modes, "sh", "-c", script, link), left)
+
+    def test_a_copy_is_refused_unless_it_is_deployed(self):
+        def copy(original, name):
+            (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+            return pathlib.Path(shutil.copy(original, self.folder / name))
+        made, plain = self.folder / "app.db", self.folder / "plain.db"
+        self.assertEqual(CLUSTER.cairn("volume", "link", "shop", made).returncode, 0)
+        plain.write_text(re.sub("# written-as.*", "", made.read_text()))  # by hand, or by release 0.5.0
+        shell(plain, "create table t as select 7 x")
+        for scratch in copy(made, "scratch.db"), copy(made, "away/app.bak"), copy(plain, "plain.bak"):
+            for _ in range(2):
+                refusal = self.error_of(scratch, "drop table t", CAIRN_SQLITE_LOG="")
+                self.assertIn("is a copy of the link file", refusal)
+            line = re.search("`(# written-as.*)`", refusal)[1]
+            scratch.write_text(re.sub("# written-as.*", "", scratch.read_text()) + line)
+            self.assertEqual(shell(scratch, "select x from t"), "7")
+        for link in made, plain:
+            (self.folder / f"alias-{link.name}").symlink_to(link)
+            for name in copy(link, f"deployed/{link.name}"), self.folder / f"alias-{link.name}":
+                shell(name, "update t set x = x + 1")
+            self.assertIn("--at TIME", self.error_of(copy(link, f".snapshots/monday/{link.name}")))
+        (self.folder / "away/app.db").symlink_to(copy(made, "store/1f3a-app"))  # as Nix deploys a file
+        self.assertEqual(shell(self.folder / "away/app.db", "select x from t"), "11")
+        with tempfile.TemporaryDirectory(dir="/tmp") as folder:
+            trial = pathlib.Path(folder, "app.db")
+            trial.write_text(re.sub("# written-as.*", "# written-as: /srv/app.db", made.read_text()))
+            self.assertIn("is a copy of the link file /srv/app.db", self.error_of(trial))
 
     def test_errors_say_what_is_wrong(self):
         CLUSTER.create_store("keys")
         for link, text in ((self.new_link("absent"), "absent"), (self.new_link("keys"), "not a volume"),
                            (self.new_link(endpoints=f"127.0.0.1:{free_ports(1)[0]}", timeout="1s"),
                             "within 1000 ms.*Connection refused"),
+                           (self.new_link(endpoints=f"127.0.0.1:{free_ports(1)[0]},unix://gone", timeout="1s"),
+                            "(?=.*Connection refused)(?=.*gone)"),
                            (self.new_link(max_stale="soon"), "such as 5s"),
                            (self.new_link(user="ann", password_file="lost"), "password-file"),
                            (self.new_link(endpoints=CLUSTER.members[0].client, cacert="lost"), "cacert")):

@@ -6,9 +6,11 @@ import unittest
 
 import mounts
 import needs
+import volumes
 from cluster import PATIENCE_S
 
 needs.program("gcc", "gcc")
+needs.program("sqlite3", "sqlite3")
 HINDRANCE = mounts.isolate()
 
 # It never closes the database, so it leaves its WAL as a crash does.
@@ -46,6 +48,13 @@ class OwnSqlite(unittest.TestCase):
         for mount in a, b:
             self.assertEqual(answer(start(mount, f"pragma journal_mode=wal; {count}")), ["wal"])
         self.assertEqual(answer(start(a, "select n from t; pragma integrity_check")), ["40", "ok"])
+
+        # A link file in a snapshot would show today's rows.
+        volumes.write_link(a / "link.db", "shop", cluster.members)
+        cluster.fs("snapshot", "home", "monday")
+        for folder in a / ".snapshots/monday", cluster.mount("home@monday").path:
+            refused = volumes.shell(folder / "link.db", "select * from sqlite_schema", check=False)
+            self.assertIn("is a link file in a snapshot", refused.stderr)
 
 
 if __name__ == "__main__":

@@ -103,7 +103,7 @@ void Channel::Ask(What what, std::string blocks) {
     progress_ = true;
     rotation_.ResetFailures();
     refusals_ = silences_ = 0;
-    last_failure_ = OkStatus();
+    failures_.clear();
   }
   queued_ = false;
   questions_.push_back({std::move(what), std::move(blocks)});
@@ -293,18 +293,21 @@ void Channel::Leave(const Status& why, Break kind) {
   const std::string_view host =
       std::string_view(address).substr(address.starts_with("tls:") ? 4 : 0);
   const bool named = why.message().find(host) != std::string::npos;
-  // A member's own error is more useful than that another one is down.
-  if (last_failure_.ok() || last_failure_.code() == StatusCode::kUnavailable ||
-      why.code() != StatusCode::kUnavailable) {
-    last_failure_ = {why.code(), named ? why.message() : std::string(host) + ": " + why.message()};
-  }
+  const Status failure(why.code(),
+                       named ? why.message() : std::string(host) + ": " + why.message());
+  // A member's own error is more useful than that it is down now.
+  Status& last = failures_[address];
+  if (last.ok() || last.code() == StatusCode::kUnavailable ||
+      why.code() != StatusCode::kUnavailable)
+    last = failure;
   Disconnect();
   if (kind != Break::kFinal) rotation_.Advance();
   token_is_new_ = false;
   if (!needs_stream()) return;
   silences_ = kind == Break::kSilence ? silences_ + 1 : 0;
   refusals_ = kind == Break::kRefusal ? refusals_ + 1 : 0;
-  if (kind == Break::kFinal || refusals_ >= options_.endpoints.size()) return GiveUp(last_failure_);
+  if (kind == Break::kFinal) return owner_.OnFailure(failure);
+  if (refusals_ >= options_.endpoints.size()) return owner_.OnFailure({why.code(), AllFailures()});
   rotation_.CountFailure();
   const size_t rounds = rotation_.failed_rounds();
   if (rounds == 0) return Connect();
@@ -326,9 +329,9 @@ void Channel::Tick() {
   if (waited_ >= options_.timeout) {
     Disconnect();
     const auto millis = std::chrono::ceil<env::milliseconds>(options_.timeout).count();
-    return GiveUp({StatusCode::kUnavailable,
-                   "no member has answered within " + std::to_string(millis) + " ms" +
-                       (last_failure_.ok() ? "" : "; " + last_failure_.message())});
+    return owner_.OnFailure(
+        {StatusCode::kUnavailable, "no member has answered within " + std::to_string(millis) +
+                                       " ms" + (failures_.empty() ? "" : "; " + AllFailures())});
   }
   if (connection_ == nullptr) return;
   const uint64_t signs = connection_->grpc().signs_of_life();
@@ -342,7 +345,12 @@ void Channel::Tick() {
   ShowLife();
 }
 
-// The owner may ask again at once, which clears `last_failure_`.
-void Channel::GiveUp(const Status& why) { owner_.OnFailure(Status(why)); }
+// The last one alone could blame a member that was removed long ago.
+std::string Channel::AllFailures() const {
+  std::string text;
+  for (const auto& [address, failure] : failures_)
+    text += (text.empty() ? "" : "; ") + failure.message();
+  return text;
+}
 
 }  // namespace cairn::volumes

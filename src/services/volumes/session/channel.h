@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -91,7 +92,7 @@ class Channel {
   void Leave(const Status& why, Break kind);
   void Tick();
   void TickLater();
-  void GiveUp(const Status& why);
+  std::string AllFailures() const;
 
   env::Env env_;
   const SessionOptions& options_;
@@ -116,9 +117,9 @@ class Channel {
   env::TurnTask close_left_;
   env::Timer pause_{env_.executor};  // before the next connection
   bool ever_answered_ = false;
-  size_t refusals_ = 0;  // in a row
-  size_t silences_ = 0;  // likewise
-  Status last_failure_;
+  size_t refusals_ = 0;                     // in a row
+  size_t silences_ = 0;                     // likewise
+  std::map<std::string, Status> failures_;  // the last one of each member, by its address
 
   // Time is counted in ticks. So it does not run while the program is stopped or busy elsewhere.
   env::Timer tick_{env_.executor};

@@ -202,6 +202,10 @@ Result<LinkFile> ParseLink(std::string_view text) {
     if (Status s = ReadLinkEndpoints(settings["endpoints"], link); !s.ok()) return s;
   }
   link.obey_permissions = settings.contains("obey-permissions");
+  for (std::string_view line : Split(plain, '\n')) {
+    line = Trim(line);
+    if (line.starts_with(kWrittenAs)) link.written_as = LinkValue(line.substr(kWrittenAs.size()));
+  }
   if (link.cert.empty() != link.key.empty()) return Invalid("give both cert and key, or none");
   if (link.user.empty() != link.password_file.empty()) {
     return Invalid("give both user and password-file, or none");
@@ -228,6 +232,7 @@ Result<std::string> FormatLink(const LinkFile& link) {
   if (link.timeout != usual.timeout) add("timeout", DurationText(link.timeout));
   if (link.cache != usual.cache) add("cache", std::to_string(link.cache));
   if (link.obey_permissions) text += "obey-permissions:\n";
+  if (!link.written_as.empty()) add(kWrittenAs.substr(0, kWrittenAs.size() - 1), link.written_as);
   const Result<LinkFile> again = ParseLink(text);
   if (!again.ok()) return again.status();
   if (*again != link) {

@@ -22,6 +22,8 @@
 namespace cairn::volumes {
 
 inline constexpr size_t kMaxLinkBytes = 64 << 10;
+// Begins a line of a link. It is a comment, because libraries of 0.5.0 refuse unknown settings.
+inline constexpr std::string_view kWrittenAs = "# written-as:";
 
 // The keys of the file are the fields' names, with hyphens.
 struct LinkFile {
@@ -41,6 +43,7 @@ struct LinkFile {
   // A program that may not write the link file only reads the volume. The line has no value, because
   // libraries of 0.4.0 skip such lines, and refuse other unknown ones.
   bool obey_permissions = false;
+  std::string written_as;  // its own path at that time, which reveals a copy; may be empty
 
   friend bool operator==(const LinkFile&, const LinkFile&) = default;
 };

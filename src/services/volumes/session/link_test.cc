@@ -67,6 +67,7 @@ TEST(LinkFile, IsReadAsItWasWritten) {
   link.key = "c:/it's";
   link.user = "ann";
   link.password_file = "#1";
+  link.written_as = "/srv/a #2.db";
   link.insecure_skip_tls_verify = true;
   link.at = 1'799'139'600'120'000'000;
   link.max_stale = env::milliseconds(250);

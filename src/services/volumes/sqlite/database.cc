@@ -39,13 +39,6 @@ void SetCounter(char* header, uint32_t counter) {
   }
 }
 
-// Of a mount, or of the usual file servers.
-bool IsInSnapshot(const std::string& path) {
-  return std::ranges::any_of(
-      std::array{"/.snapshots/", "/.snapshot/", "/.zfs/snapshot/"},
-      [&path](const char* folder) { return absl::StrContains(path, folder); });
-}
-
 }  // namespace
 
 int Database::Open(std::string_view link, bool immutable, bool writable) {
@@ -53,8 +46,7 @@ int Database::Open(std::string_view link, bool immutable, bool writable) {
   if (!taken.ok()) return Fail(taken.status(), SQLITE_CANTOPEN);
   waiting_ = *std::move(taken);
   // Without that setting, a link on a read-only mount writes, as programs of 0.4.0 expect.
-  const bool obeys = waiting_->link().obey_permissions || IsInSnapshot(path_);
-  read_only_ = waiting_->link().at.has_value() || (obeys && !writable);
+  read_only_ = waiting_->link().at.has_value() || (waiting_->link().obey_permissions && !writable);
   DropInherited();
   // SQLite reads the page size without a lock. That of a parked session will do.
   if (immutable || session().revision() == 0 || session().Cached(0) == nullptr) {
@@ -84,6 +76,7 @@ int Database::Lock(int level) {
   }
   if (level >= SQLITE_LOCK_RESERVED && level_ < SQLITE_LOCK_RESERVED) {
     if (const int code = Reserve(); code != SQLITE_OK) return code;
+    participant_.BeginWriting();
   }
   level_ = std::max(level_, level);
   return SQLITE_OK;
@@ -94,12 +87,23 @@ int Database::Unlock(int level) {
   DropInherited();
   level_ = level;
   doomed_ = OkStatus();
+  awaits_undo_ = false;
   Discard();
   return SQLITE_OK;
 }
 
 int Database::Share() {
   const std::string_view sql = read_only() ? "" : WritingStatement();
+  // Our query would restart the busy timeout, within which SQLite repeats a refused statement.
+  const bool retries =
+      std::exchange(may_retry_, false) && std::hash<std::string_view>()(sql) == reserved_by_;
+  if (!retries && LocksForEver()) {
+    return host_.Refuse(
+        SQLITE_CANTOPEN,
+        "with locking_mode=EXCLUSIVE, an attached volume would never see the commits of others; "
+        "name the local database, as in `PRAGMA main.locking_mode=EXCLUSIVE` (" +
+            path_ + ")");
+  }
   if (!sql.empty()) session().AskForNewest();
   const Status begun = WritesHere(sql) ? BeginWriting() : Begin();
   if (!begun.ok()) {
@@ -113,6 +117,25 @@ int Database::Share() {
   // By two, because SQLite may still know the counter of a commit that has failed.
   if (std::exchange(seen_, session().revision()) != session().revision()) counter_ += 2;
   return SQLITE_OK;
+}
+
+// The pragma without a schema's name reaches all databases, but only the main file hears of it. SQLite
+// then takes SHARED once more, and answers all later reads from its cache. So we must ask.
+bool Database::LocksForEver() const {
+  sqlite3* const connection = participant_.connection();
+  if (connection == nullptr || waiting_->link().at) return false;
+  const sqlite3_api_routines& api = host_.api;
+  const char* const main_file = api.db_filename(connection, "main");
+  if (main_file != nullptr && path_ == main_file) return false;
+  sqlite3_stmt* query = nullptr;
+  const bool answered =
+      api.prepare_v2(connection, "PRAGMA locking_mode", -1, &query, nullptr) == SQLITE_OK &&
+      api.step(query) == SQLITE_ROW;
+  const auto* const mode = answered ? api.column_text(query, 0) : nullptr;
+  const bool exclusive =
+      mode != nullptr && std::string_view(reinterpret_cast<const char*>(mode)) == "exclusive";
+  api.finalize(query);
+  return exclusive;
 }
 
 Status Database::Begin() {
@@ -172,6 +195,7 @@ int Database::Reserve() {
       waiting_->Wait([this](Session::Done done) { session().Lock(std::move(done)); });
   if (locked.ok()) return SQLITE_OK;
   reserved_by_ = std::hash<std::string_view>()(WritingStatement());
+  may_retry_ = true;
   if (locked.code() == StatusCode::kAlreadyExists) return SQLITE_BUSY;
   if (locked.code() == StatusCode::kAborted) return SQLITE_BUSY_SNAPSHOT;
   if (locked.code() != StatusCode::kPermissionDenied) return Fail(locked, SQLITE_IOERR_LOCK);
@@ -181,9 +205,10 @@ int Database::Reserve() {
 
 // The text of a running statement that may write to some database. Empty if there is none.
 std::string_view Database::WritingStatement() const {
-  if (connection_ == nullptr) return {};
+  sqlite3* const connection = participant_.connection();
+  if (connection == nullptr) return {};
   const sqlite3_api_routines& api = host_.api;
-  for (sqlite3_stmt* s = nullptr; (s = api.next_stmt(*connection_, s)) != nullptr;) {
+  for (sqlite3_stmt* s = nullptr; (s = api.next_stmt(connection, s)) != nullptr;) {
     if (api.stmt_busy(s) == 0 || api.stmt_readonly(s) != 0) continue;
     if (const char* const sql = api.sql(s)) return sql;
   }
@@ -197,10 +222,11 @@ bool Database::WritesHere(std::string_view sql) const {
   if (sql.empty()) return false;
   if (reserved_by_ != 0 && std::hash<std::string_view>()(sql) == reserved_by_) return true;
   const sqlite3_api_routines& api = host_.api;
-  if (api.db_readonly(*connection_, "temp") >= 0) return false;
+  sqlite3* const connection = participant_.connection();
+  if (api.db_readonly(connection, "temp") >= 0) return false;
 #if SQLITE_VERSION_NUMBER >= 3039000
   // Before that version, attached databases cannot be listed. Read ends most wrong guesses then.
-  if (api.libversion_number() >= 3'039'000 && api.db_name(*connection_, 2) != nullptr) return false;
+  if (api.libversion_number() >= 3'039'000 && api.db_name(connection, 2) != nullptr) return false;
 #endif
   const auto text = absl::StripLeadingAsciiWhitespace({sql.data(), sql.size()});
   return std::ranges::any_of(
@@ -254,10 +280,12 @@ int Database::Read(char* to, size_t count, uint64_t at) {
 
 int Database::Write(const char* from, size_t count, uint64_t at) {
   DropInherited();
+  awaits_undo_ = false;
   // A rollback must succeed, and what it would undo is gone already.
   if (!doomed_.ok()) return SQLITE_OK;
   ShowLife();
   written_ = true;
+  participant_.NoteChange();
   const int code = ForEachPiece(at, count, [&](const BlockPiece& piece) {
     doomed_ = WritePiece(piece, from + piece.done);
     return doomed_.ok() ? SQLITE_OK : Fail(doomed_, SQLITE_IOERR_WRITE);
@@ -300,6 +328,7 @@ int Database::Truncate(uint64_t size) {
 void Database::Discard() {
   if (written_) dirty_.Cut(0);
   written_ = false;
+  participant_.Reset();
   size_ = session().size();
   if (session().locked()) waiting_->KeepStream();  // otherwise the End could be lost
   session().End();
@@ -317,10 +346,8 @@ void Database::DropInherited() {
 // ---- Commits ----
 
 int Database::Control(int what, void* argument) {
+  participant_.Observe(what, argument);
   switch (what) {
-    case SQLITE_FCNTL_PDB:
-      connection_ = static_cast<sqlite3**>(argument);
-      return SQLITE_OK;
     case SQLITE_FCNTL_BUSYHANDLER:
       std::memcpy(static_cast<void*>(&busy_), argument, sizeof busy_);
       return SQLITE_OK;
@@ -337,10 +364,13 @@ int Database::Control(int what, void* argument) {
       return SQLITE_OK;
     case SQLITE_FCNTL_SYNC:
       DropInherited();
-      return HasNewCounter() ? Commit(/*can_roll_back=*/true) : SQLITE_OK;
-    case SQLITE_FCNTL_COMMIT_PHASETWO:
+      return Sync(static_cast<const char*>(argument));
+    case SQLITE_FCNTL_COMMIT_PHASETWO: {
       DropInherited();
-      return Commit(/*can_roll_back=*/false);
+      // SQLite does not roll back this late. Only some codes make it drop the refused pages.
+      const int code = Commit();
+      return code == SQLITE_PERM ? SQLITE_IOERR_WRITE : code;
+    }
     default:
       return SQLITE_NOTFOUND;
   }
@@ -353,7 +383,30 @@ bool Database::HasNewCounter() {
   return !header.ok() || session().size() == 0 || BigEndianAt(*header + kCounterAt, 4) != counter_;
 }
 
-int Database::Commit(bool can_roll_back) {
+int Database::Sync(const char* super_journal) {
+  if (super_journal == nullptr && !HasNewCounter()) {
+    // A rollback skips the journal if that of another file has removed the super-journal. The refused
+    // pages would stay in SQLite's cache.
+    return std::exchange(awaits_undo_, false) ? SQLITE_IOERR_FSYNC : SQLITE_OK;
+  }
+  const bool alone = participant_.IsAlone();
+  // The super-journal of a lone volume is for a file of another VFS, whose changes we cannot see.
+  const bool refused = alone ? super_journal != nullptr : participant_.AnotherHasChanged();
+  if (refused && doomed_.ok()) {
+    doomed_ = {StatusCode::kInvalidArgument, "the transaction is refused"};
+    host_.Refuse(SQLITE_IOERR_WRITE, kSeveralDatabases);
+  }
+  if (doomed_.ok() && !alone) {
+    participant_.Prepare(super_journal);
+    return SQLITE_OK;
+  }
+  const int code = Commit();
+  awaits_undo_ = code != SQLITE_OK && super_journal != nullptr;
+  return code;
+}
+
+int Database::Commit() {
+  participant_.Reset();
   if (doomed_.ok() && !written_) return SQLITE_OK;
   const uint32_t old_counter = counter_;
   if (doomed_.ok()) doomed_ = PrepareHeader();
@@ -368,8 +421,6 @@ int Database::Commit(bool can_roll_back) {
   }
   counter_ = old_counter;
   seen_ = -1;
-  // SQLite does not roll back this late, and would read the refused pages from its cache.
-  if (!can_roll_back) broken_ = doomed_;
   if (doomed_.outcome_unknown()) {
     return host_.Log(SQLITE_IOERR,
                      "outcome unknown: the commit may have been applied; the next "

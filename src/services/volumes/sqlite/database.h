@@ -6,7 +6,8 @@
 //   EXCLUSIVE, sync  nothing, so readers and the writer never block each other
 //   writes           go to private blocks
 //   FCNTL_SYNC       the commit, if the change counter is new; a rollback also ends with this call
-//   FCNTL_PHASETWO   commits what is left, because the counter stands still with exclusive locking
+//   FCNTL_PHASETWO   commits what is left: if the connection has other files (participant.h), or
+//                    if exclusive locking, begun within a transaction, has stopped the counter
 //   unlock           drops what was not committed
 //
 // The change counter is stored as 0, so most commits leave block 0 alone. Each connection sees a
@@ -20,6 +21,7 @@
 #include <string>
 
 #include "src/services/volumes/sqlite/open_file.h"
+#include "src/services/volumes/sqlite/participant.h"
 #include "src/services/volumes/sqlite/scratch.h"
 #include "src/services/volumes/sqlite/waiting_session.h"
 
@@ -29,8 +31,12 @@ inline constexpr std::string_view kDatabaseMark = "SQLite format 3";  // the fir
 
 class Database final : public OpenFile {
  public:
-  Database(const Host& host, std::string path)
-      : host_(host), path_(std::move(path)), dirty_(host.system) {}
+  // SQLite opens `name` into `file`.
+  Database(const Host& host, const char* name, sqlite3_file* file)
+      : host_(host),
+        path_(name),
+        participant_(Participant::Kind::kVolume, name, file),
+        dirty_(host.system) {}
 
   // Takes the contents of the link. After an error, only destroy the object. If it is `immutable`,
   // SQLite never locks the file, so the first snapshot stays. `writable`: the link file is.
@@ -56,6 +62,7 @@ class Database final : public OpenFile {
   Status BeginWriting();
   int Share();
   int Reserve();
+  bool LocksForEver() const;
   std::string_view WritingStatement() const;
   bool WritesHere(std::string_view sql) const;
   void ShowLife();
@@ -64,7 +71,8 @@ class Database final : public OpenFile {
   Result<const char*> Current(uint64_t block);
   Status WritePiece(const BlockPiece& piece, const char* from);
   bool HasNewCounter();
-  int Commit(bool can_roll_back);
+  int Sync(const char* super_journal);
+  int Commit();
   Status PrepareHeader();
   void Discard();
   void DropInherited();
@@ -74,15 +82,16 @@ class Database final : public OpenFile {
 
   const Host& host_;
   const std::string path_;
+  Participant participant_;
   std::unique_ptr<WaitingSession> waiting_;
   bool read_only_ = false;
   bool worth_parking_ = true;
-  sqlite3** connection_ = nullptr;
   struct BusyHandler {
     int (*call)(void*) = nullptr;
     void* argument = nullptr;
   } busy_;
   size_t reserved_by_ = 0;         // a hash of the last statement that was refused RESERVED
+  bool may_retry_ = false;         // SQLite has taken no SHARED since then
   std::optional<Status> granted_;  // the end of a wait for the lock
   std::exception_ptr thrown_;      // in that wait; it must not pass through SQLite's busy handler
 
@@ -97,6 +106,7 @@ class Database final : public OpenFile {
   bool used_ = false;                      // SQLite has had a lock
   std::array<char, kBlockBytes> first_{};  // block 0 with `counter_`
 
+  bool awaits_undo_ = false;  // a commit has failed, and SQLite has not begun to undo it
   Status doomed_;  // why the transaction cannot commit; its writes are ignored until it ends
   Status broken_;  // why everything fails until the file is opened again
 };

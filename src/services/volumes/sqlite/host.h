@@ -17,8 +17,8 @@ struct Host {
   // Writes to SQLite's log, and returns `code`. Few programs show that log, so the variable
   // CAIRN_SQLITE_LOG sends a copy to the standard error.
   int Log(int code, std::string_view text) const;
-  // The same for a link that cannot be opened. SQLite's own message would mislead, so the copy is
-  // sent unless that variable is false.
+  // The same for a link that cannot be opened, or a use that we forbid. SQLite's own message would
+  // mislead, so the copy is sent unless that variable is false.
   int Refuse(int code, std::string_view text) const;
 };
 

@@ -2,6 +2,8 @@
 
 #include <cstring>
 
+#include "src/services/volumes/sqlite/participant.h"
+
 namespace cairn::volumes {
 
 int Journal::Read(char* to, size_t count, uint64_t at) {
@@ -18,6 +20,9 @@ int Journal::Read(char* to, size_t count, uint64_t at) {
 }
 
 int Journal::Write(const char* from, size_t count, uint64_t at) {
+  // SQLite writes the header before a transaction's first change.
+  if (Participant* const volume = at == 0 ? Participant::OwnerOf(host_, name_) : nullptr)
+    volume->NoteChange();
   size_ = std::max(size_, at + count);
   return ForEachPiece(at, count, [&](const BlockPiece& piece) {
     const bool is_new = !blocks_.Has(piece.block);

@@ -9,7 +9,8 @@ namespace cairn::volumes {
 
 class Journal final : public OpenFile {
  public:
-  explicit Journal(const Host& host) : host_(host), blocks_(host.system) {}
+  // `name` is the one that SQLite opens it with.
+  Journal(const Host& host, const char* name) : host_(host), name_(name), blocks_(host.system) {}
 
   int Read(char* to, size_t count, uint64_t at) override;
   int Write(const char* from, size_t count, uint64_t at) override;
@@ -18,6 +19,7 @@ class Journal final : public OpenFile {
 
  private:
   const Host& host_;
+  const char* const name_;
   Scratch blocks_;
   uint64_t size_ = 0;
 };

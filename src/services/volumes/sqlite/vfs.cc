@@ -12,6 +12,9 @@
 #include "src/env/posix/guest_env.h"
 #include "src/services/volumes/sqlite/database.h"
 #include "src/services/volumes/sqlite/journal.h"
+#include "src/services/volumes/sqlite/link_place.h"
+#include "src/services/volumes/sqlite/local_file.h"
+#include "src/services/volumes/sqlite/participant.h"
 
 namespace cairn::volumes {
 namespace {
@@ -163,16 +166,14 @@ void MarkAsVolume(const std::set<std::string>& names) {
 
 // Programs move a database away when it does not open, or remove it for a reset. They must not go on
 // with a local file then. `flags` and the result are those of xOpen.
-int OpenUnlessMarked(const Host& host, const char* name, sqlite3_file* file, int flags, int* opened,
-                     std::optional<std::string>* link) {
-  const std::set<std::string> names = NamesOfDatabase(name);
+int OpenUnlessMarked(const Host& host, const std::set<std::string>& names, const char* name,
+                     sqlite3_file* file, int flags, int* opened, std::optional<std::string>* link) {
   const auto marked = std::ranges::find_if(names, [](const std::string& each) {
     return env::posix::PosixFileSystem().Exists(MarkerOf(each));
   });
   if (marked != names.end()) flags &= ~SQLITE_OPEN_CREATE;
   const int code = host.system.xOpen(&host.system, name, file, flags, opened);
   if (code == SQLITE_OK) *link = LinkIn(file);
-  if (*link) MarkAsVolume(names);
   if (*link || marked == names.end()) return code;
   CloseSystemFile(file);
   return host.Refuse(SQLITE_CANTOPEN,
@@ -184,18 +185,29 @@ int OpenUnlessMarked(const Host& host, const char* name, sqlite3_file* file, int
 int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flags, int* opened) {
   if ((flags & (SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_WAL)) != 0 && IsJournalOfVolume(name)) {
     if ((flags & SQLITE_OPEN_WAL) != 0) return host.Log(SQLITE_CANTOPEN, "a volume has no WAL");
-    SlotOf(file) = {{&kFileMethods}, &host, new Journal(host), nullptr, nullptr};
+    SlotOf(file) = {{&kFileMethods}, &host, new Journal(host, name), nullptr, nullptr};
     if (opened != nullptr) *opened = flags;
     return SQLITE_OK;
   }
-  if (name == nullptr || (flags & SQLITE_OPEN_MAIN_DB) == 0)
-    return host.system.xOpen(&host.system, name, file, flags, opened);
+  if (name == nullptr || (flags & SQLITE_OPEN_MAIN_DB) == 0) {
+    const int code = host.system.xOpen(&host.system, name, file, flags, opened);
+    if (code == SQLITE_OK && (flags & SQLITE_OPEN_WAL) != 0) WatchLocalWal(host, name, file);
+    return code;
+  }
+  const std::set<std::string> names = NamesOfDatabase(name);
   std::optional<std::string> link;
   int granted = 0;
-  const int code = OpenUnlessMarked(host, name, file, flags, &granted, &link);
+  const int code = OpenUnlessMarked(host, names, name, file, flags, &granted, &link);
   if (opened != nullptr) *opened = granted;
-  if (!link) return code;
+  if (!link) {
+    if (code == SQLITE_OK) WatchLocalDatabase(host, name, file);
+    return code;
+  }
   CloseSystemFile(file);
+  const bool writable = (granted & SQLITE_OPEN_READONLY) == 0;
+  if (const Status place = CheckPlace(name, names, *link, writable); !place.ok())
+    return host.Refuse(SQLITE_CANTOPEN, place.message());
+  MarkAsVolume(names);
   const bool immutable = host.api.uri_boolean(name, "immutable", 0) != 0;
   if (!immutable && host.api.uri_boolean(name, "nolock", 0) != 0) {
     return host.Refuse(SQLITE_CANTOPEN,
@@ -203,8 +215,7 @@ int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flag
                        "the commits of others (" +
                            std::string(name) + ")");
   }
-  auto database = std::make_unique<Database>(host, name);
-  const bool writable = (granted & SQLITE_OPEN_READONLY) == 0;
+  auto database = std::make_unique<Database>(host, name, file);
   if (const int failure = database->Open(*link, immutable, writable); failure != SQLITE_OK)
     return failure;
   if (database->read_only()) {
@@ -219,6 +230,16 @@ int OpenAnyFile(const Host& host, const char* name, sqlite3_file* file, int flag
   const auto lock = env::posix::ProcessLock();
   JournalNames().insert({slot.journal_name, slot.wal_name});
   return SQLITE_OK;
+}
+
+int DeleteFile(const Host& host, const char* name, int sync) {
+  if (IsJournalOfVolume(name)) return SQLITE_OK;
+  sqlite3_file* const volume = Participant::WaitingFor(name);
+  if (volume == nullptr) return host.system.xDelete(&host.system, name, sync);
+  const int code = volume->pMethods->xFileControl(volume, SQLITE_FCNTL_COMMIT_PHASETWO, nullptr);
+  // No other file has changed, so the outcome does not depend on the super-journal.
+  if (code == SQLITE_OK) host.system.xDelete(&host.system, name, /*syncDir=*/0);
+  return code;
 }
 
 // Calls the same function of the system's VFS.
@@ -253,7 +274,7 @@ void FillVfs(Host& host) {
     }
   };
   vfs.xDelete = [](sqlite3_vfs* self, const char* name, int sync) {
-    return IsJournalOfVolume(name) ? SQLITE_OK : PassOn<&sqlite3_vfs::xDelete>(self, name, sync);
+    return DeleteFile(HostOfVfs(self), name, sync);
   };
   vfs.xAccess = [](sqlite3_vfs* self, const char* name, int flags, int* yes) {
     *yes = 0;

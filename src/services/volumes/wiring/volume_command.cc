@@ -37,7 +37,7 @@ struct VolumeFlags {
   env::Duration keep{0};  // 0: unchanged
   env::Duration max_stale{0};
   std::optional<int64_t> at;
-  bool imports = false;     // then the link file is not in its place yet
+  std::string imported;     // the database that the link file will replace, if any
   bool names_cert = false;  // on the command line, rather than in a variable
   bool names_user = false;  // anywhere but in the client file
   bool follows = false;     // the link leaves the rest to its program's client file
@@ -55,7 +55,7 @@ Result<env::Duration> ReadLength(const std::string& text) {
 Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   VolumeFlags flags;
   flags.link = call.Get("link");
-  flags.imports = call.Is("import");
+  if (call.Is("import")) flags.imported = env::posix::RealPath(call.operands[0]);
   flags.names_cert = call.Has("cert");
   flags.names_user = call.Has("user") || !call.Variable("ETCDCTL_USER").empty();
   flags.follows = call.On("follow-client-file");
@@ -174,10 +174,13 @@ class VolumeClient {
     link.at = flags.at;
     link.max_stale = flags.max_stale;
     link.obey_permissions = true;
+    const std::string name = path.substr(path.rfind('/') + 1);
+    link.written_as = flags.imported.empty()
+                          ? env::NormalPath(env::posix::RealPath(env::ParentOf(path)) + "/" + name)
+                          : flags.imported;
     const bool own_file = !link.user.empty() && !Consents(options_.password_file, link);
     if (!link.user.empty()) {
-      link.password_file = own_file ? OwnPasswordFile(path.substr(path.rfind('/') + 1))
-                                    : absolute(options_.password_file);
+      link.password_file = own_file ? OwnPasswordFile(name) : absolute(options_.password_file);
     }
     const Result<std::string> text = FormatLink(link);
     if (!text.ok()) return text.status();
@@ -189,7 +192,7 @@ class VolumeClient {
     }
     if (Status s = env::ReplaceFile(files, MarkerOf(path), kMarkerText); !s.ok()) return s;
     if (Status s = env::ReplaceFile(files, path, *text); !s.ok()) return s;
-    if (!flags.imports)
+    if (flags.imported.empty())
       frontend::Say("wrote the link file " + path +
                     (own_file ? ", and its password beside it" : ""));
     if (own_file && IsFile(options_.password_file)) {
@@ -422,7 +425,7 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   if (Status s = placement::CheckName(name); !s.ok())
     return Invalid(s.message() + "; use `cairn volume import FILE NAME`");
   env::posix::RealEnv real;
-  const std::string path = env::posix::RealPath(given);
+  const std::string& path = flags.imported;
   if (CheckPlaceOfLink(real.env().files, path).ok())
     return Invalid(Quoted(given) + " is missing, empty or already a link file");
   LocalDatabase database(path);
