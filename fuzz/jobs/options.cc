@@ -58,7 +58,9 @@ void ReadPipes(std::string_view input) {
     ++at;
   }
   for (const PipeStage& stage : pipes.stages) CHECK(!stage.command.empty());
-  if (const auto failed = FindFailedStage(pipes.stages, pieces.back(), 0))
+  StageReports reports(pipes.stages, 0);
+  reports.Feed(pieces.back());
+  if (const auto& failed = reports.failed())
     CHECK(failed->status > 0 && !pipes.stages.at(failed->index).last);
 }
 

@@ -107,9 +107,10 @@ class Outputs(unittest.TestCase):
     def test_a_crash_inside_a_pipe(self):
         twins = Twins(self.cluster, {"lines": b"a\nb\n"})
         options = ["-mapper", "sh -c 'head -n 1; expr 6 \\* 7 >&2; exit 3' | sort"]
-        self.assertIn("has a stage that ended with status 3", self.error_of(twins, *options, "-Dcairn.pipefail=true"))
-        self.output_of(twins, *options, notes=["warning: map 0 may lack records", "true\nIts stderr ends with:\n  42",
-                                               "succeeded, but wrote to stderr", "It ends with:\n  42"])
+        self.assertIn("has a stage that ended with status 3", self.error_of(twins, *options))
+        self.output_of(twins, *options, "-Dcairn.pipefail=false",
+                       notes=["warning: map 0 may lack records", "Its stderr ends with:\n  42",
+                              "succeeded, but wrote to stderr", "It ends with:\n  42"])
 
     def test_the_longest_stderr_is_shown(self):
         twins = Twins(self.cluster, {"a": b"50%\n", "b": b"half of the records are lost\n", "c": b"\n"})
@@ -135,9 +136,7 @@ class Outputs(unittest.TestCase):
 
     def test_grep_in_a_pipe_and_without_a_match(self):
         twins = Twins(self.cluster, {"one": b"error 1\nfine\n", "other": b"fine\n"})
-        cure = "stream.non.zero.exit.is.failure=false"
-        self.assertIn(f"-D {cure}", self.error_of(twins, "-mapper", "cat | grep error"))
-        self.assertEqual(self.output_of(twins, "-mapper", "cat | grep error", "-D", cure)["part-00000"], b"error 1\t\n")
+        self.assertEqual(self.output_of(twins, "-mapper", "cat | grep error")["part-00000"], b"error 1\t\n")
 
     def test_input_from_windows_with_a_split_between_cr_and_lf(self):
         twins = Twins(self.cluster, {"windows.txt": b"\xef\xbb\xbfb\t1\r\na\t2\r\nc\t3"})

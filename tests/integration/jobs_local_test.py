@@ -7,7 +7,6 @@ import io
 import os
 import pathlib
 import pty
-import re
 import resource
 import select
 import shutil
@@ -98,10 +97,9 @@ class Inputs(JobTest):
         self.assertEqual(self.succeeds("-input", "in/-a, b [1]*.txt", "in/e*,in/{y,z}.gz", input="in/[d]ata"),
                          b"a\t2\nb\t1\nz\t1\n\xff\t\0\n")
 
-    def test_utf16_gets_one_warning(self):
+    def test_utf16_fails_the_job(self):
         self.write("in/excel.txt", "a\tb\r\n".encode("utf-16") * 3)
-        self.succeeds(f"{SPLIT}8")
-        self.assertEqual(len(re.findall("excel.txt.*UTF-16", self.said)), 1, self.said)
+        self.fails(1, [f"{SPLIT}8"], "excel.txt", "iconv -f UTF-16")
 
     def test_a_folder_without_files(self):
         self.write("none/_SUCCESS", b"")
@@ -152,14 +150,20 @@ class Programs(JobTest):
     def test_grep(self):
         self.write("in/other", b"c\t3\n")
         self.assertEqual(self.succeeds("-mapper", "grep a | cut -f 2"), b"2\t\n")
-        for mapper in "grep a", "cat | grep a":
-            self.fails(1, ["-mapper", mapper], "in/other", "status 1", "-D stream.non.zero.exit.is.failure=false")
-        self.assertEqual(self.succeeds("-mapper", "grep a", TOLERANT), b"a\t2\n")
+        for mapper in "grep a", "cat | grep a", "bash -c 'cat | grep a'":
+            self.assertEqual(self.succeeds("-mapper", mapper), b"a\t2\n")
+        self.fails(1, ["-mapper", "sh -c 'grep a'"], "in/other", "status 1", TOLERANT.removeprefix("-D"))
+        self.assertEqual(self.succeeds("-mapper", "sh -c 'grep a'", TOLERANT), b"a\t2\n")
+
+    def test_a_crashed_stage_fails_the_job(self):
+        for option in "-mapper", "-combiner", "-reducer":
+            for command in "cat - missing | cat", "bash -c 'for i in 1; do cat - missing|cat; done'":
+                self.fails(1, [option, command], "has a stage that", "cairn.pipefail=false")
 
     def test_stderr_is_shown_if_it_may_be_the_only_sign_of_lost_records(self):
         self.succeeds("-mapper", "echo reporter:status:fine > /dev/stderr")
         self.assertNotIn("stderr", self.said)
-        self.succeeds("-mapper", "sh -c 'sh missing.sh | cat'", f"{SPLIT}4")
+        self.succeeds("-mapper", "sh -c 'sh missing.sh; cat'", f"{SPLIT}4")
         self.assertEqual(self.said.count("missing.sh"), 1, self.said)
         self.write("in/latin1", b"a\xe4\n")
         self.assertEqual(self.succeeds("-mapper", "grep -a a"), b"a\t2\na\xe4\t\n")

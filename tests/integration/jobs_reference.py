@@ -15,7 +15,7 @@ import zlib
 from cluster import BINARY, PATIENCE_S
 
 MARK = b"\xef\xbb\xbf"
-WORDS = [b"a", b"b", b"ab", b"B", b"", b"7", b"-3", b"10", b"2.5", b"007", "größe".encode(), b"\xff\xfe", b"x" * 40]
+WORDS = [b"a", b"b", b"ab", b"B", b"", b"7", b"-3", b"10", b"2.5", b"007", "größe".encode(), b"\xff\xfd", b"x" * 40]
 CODECS = {"GzipCodec": (".gz", gzip), "BZip2Codec": (".bz2", bz2), "DefaultCodec": (".deflate", zlib)}
 
 # Each command, and what it makes of its lines.

@@ -11,6 +11,7 @@ import unittest
 from cluster import BINARY, PATIENCE_S, wait_for
 from jobs_workers import JobsCluster
 from s3_cluster import STEADY_MS
+from s3_imports import configure, lock_rule
 
 PRODUCTION = True
 
@@ -52,6 +53,39 @@ class Shell(unittest.TestCase):
             wait_for(lambda: list(self.folder.glob(".cairn*/input-0")), "it reads")
             job.terminate()
             self.assertEqual(job.wait(PATIENCE_S), -signal.SIGTERM)
+
+    def test_a_closed_terminal_ends_a_job_only_while_its_input_is_incomplete(self):
+        def start(*options):
+            command = [BINARY, "job", "run", "-input", "-", "-Dcairn.staging=s3://bucket/tmp", *options]
+            job = subprocess.Popen(command, env=self.variables, cwd=self.folder, stdin=subprocess.PIPE,
+                                   stderr=subprocess.PIPE,
+                                   preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+            self.enterContext(job)
+            self.addCleanup(job.kill)
+            job.stdin.write(b"a\n")
+            return job
+        job = start("-output", "cut")
+        wait_for(lambda: list(self.folder.glob(".cairn*")), "it reads")
+        job.send_signal(signal.SIGHUP)
+        job.stdin.close()
+        self.assertGreater(job.wait(PATIENCE_S), 128)
+        self.assertFalse((self.folder / "cut").exists())
+
+        job = start("-output", "whole")
+        job.stdin.close()
+        next(line for line in job.stderr if b"has 1 map" in line)
+        job.stderr.close()
+        job.send_signal(signal.SIGHUP)
+        self.assertEqual(job.wait(PATIENCE_S), 0)
+        self.assertEqual((self.folder / "whole/part-00000").read_text(), "a\t\n")
+
+    def test_no_temporary_copy_is_locked(self):
+        self.s3.put("locked", headers={"x-amz-bucket-object-lock-enabled": "true"}).ok()
+        configure(self.s3, "locked", "object-lock", lock_rule("COMPLIANCE")).ok()
+        job = "echo a | run -input - -output s3://locked/out"
+        self.sh(f"{job} 2> said || grep cairn.staging said")
+        self.sh(f"{job} -Dcairn.staging=s3://bucket/tmp")
+        self.assertEqual(list(self.s3.keys("locked")), ["out/_SUCCESS", "out/part-00000"])
 
     def test_mixed_paths(self):
         self.s3.put("bucket/mixed/in", b"stored\n").ok()

@@ -45,9 +45,21 @@ bool IsBinaryByte(char byte) {
   return code == 0 || (code >= 4 && code <= 6) || (code >= 14 && code <= 26);
 }
 
+bool LooksLikeUtf16(std::string_view head) {
+  if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff")) return true;
+  // Without a mark: Latin text has a zero in every other byte.
+  constexpr size_t kSampleBytes = 32;
+  head = head.substr(0, kSampleBytes);
+  for (size_t i = 1; i < head.size(); ++i) {
+    if ((head[i] == '\0') == (head[i - 1] == '\0')) return false;
+  }
+  return head.size() >= 8;
+}
+
 }  // namespace
 
 std::string UnreadableFormat(std::string_view name, std::string_view head) {
+  if (LooksLikeUtf16(head)) return "in UTF-16; convert it with iconv -f UTF-16 -t UTF-8";
   // Text may begin with "ORC" or "BZh" too, and may have any suffix.
   head = head.substr(0, kFileKindBytes);
   if (std::ranges::none_of(head, IsBinaryByte)) return "";

@@ -18,16 +18,6 @@ constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 // The first read takes at least this much, to see what kind of file it is.
 constexpr size_t kFileHeadBytes = 32;
 
-bool LooksLikeUtf16(std::string_view head) {
-  if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff")) return true;
-  // Without a mark: Latin text has a zero in every other byte.
-  head = head.substr(0, kFileHeadBytes);
-  for (size_t i = 1; i < head.size(); ++i) {
-    if ((head[i] == '\0') == (head[i - 1] == '\0')) return false;
-  }
-  return head.size() >= 8;
-}
-
 struct FileOfSplit {
   const InputFile& file;
   Split split;
@@ -102,12 +92,6 @@ class SplitBytesReader {
   bool HasWholeFile() const { return part_.split.length == part_.file.bytes; }
 
   Status CheckKind(std::string_view head) {
-    if (LooksLikeUtf16(head)) {
-      context_.Warn(Quoted(part_.file.name) +
-                    " seems to be in UTF-16, and its bytes pass unchanged; convert it with "
-                    "iconv -f UTF-16 -t UTF-8");
-      return OkStatus();
-    }
     if (context_.spec().binary_input || MUTATION("jobs-binary-input-as-text")) return OkStatus();
     const std::string format = UnreadableFormat(part_.file.name, head);
     if (format.empty()) {

@@ -184,16 +184,10 @@ TEST_F(Tasks, EmptyParts) {
 
 TEST_F(Tasks, WarnOnceAboutAFileThatIsNoText) {
   using std::string_literals::operator""s;
-  job_.files = {{"marked",
-                 "\xff\xfe"
-                 "a\0\n\0b\0\n\0"s},
-                {"unmarked", "\0o\0n\0e\0s\0\n"s},
-                {"without suffix", Packed(Spec::Compression::kSnappy, "a\n")}};
+  job_.files = {{"without suffix", Packed(Spec::Compression::kSnappy, "a\n")}};
   ASSERT_EQ(Run({{"mapreduce.input.fileinputformat.split.maxsize", "3"}}, "a\0b\n"s), OkStatus());
   EXPECT_THAT(run_->warnings,
-              ElementsAre(HasSubstr("\"marked\" seems to be in UTF-16"),
-                          HasSubstr("\"unmarked\" seems to be in UTF-16"),
-                          HasSubstr("\"without suffix\" does not seem to be text")));
+              ElementsAre(HasSubstr("\"without suffix\" does not seem to be text")));
 }
 
 TEST_F(Tasks, RefuseFormatsThatAreNoTextByName) {
@@ -202,6 +196,8 @@ TEST_F(Tasks, RefuseFormatsThatAreNoTextByName) {
            {"a", "SEQ\6\x19org.apache.hadoop.io.Text", "a sequence file"},
            {"a.snappy.parquet", "PAR1\x15\4\x15", "a Parquet file"},
            {"a.gz", Packed(Spec::Compression::kGzip, "PAR1\x15\4\x15"), "a Parquet file"},
+           {"a", "\xff\xfex\0\n\0"s, "in UTF-16"},
+           {"a", "\0o\0n\0e\0s\0\n"s, "in UTF-16"},
            {"a", "Obj\1\4\x16", "an Avro file"},
            {"a", "ORC\n\6\x12\4", "an ORC file"},
            {"a", "\xfd\x37zXZ\0"s, "a file compressed with xz"},

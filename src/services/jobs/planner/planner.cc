@@ -41,7 +41,7 @@ Planner::Planner(Parts parts, const PlannerOptions& options)
     : parts_(std::move(parts)),
       options_(options),
       task_table_(parts_.executor, parts_.store),
-      worker_table_(parts_.executor, task_table_, options),
+      worker_table_(parts_.executor, task_table_, options, parts_.term),
       plan_(parts_.executor, [this] { Plan(); }) {
   plan_.Request();
 }
@@ -52,6 +52,8 @@ void Planner::OnChange(const RecordChange& change) {
 }
 
 void Planner::OnQuery(std::string_view query, QueryAnswer answer) {
+  task_table_
+      .NoteCaughtUp();  // a leader gets queries only after it has applied an entry of its term
   plan_.Request();
   if (command::QueryKind(query.front()) == kBeatQuery) {
     jobspb::Beat beat;

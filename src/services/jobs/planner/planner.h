@@ -35,6 +35,7 @@ class Planner {
     const auth::Directory* directory = nullptr;
     const version::Versions* versions = nullptr;
     std::function<bool()> may_delete_by_age = [] { return true; };
+    uint64_t term = 1;  // in which it leads
   };
 
   // Queries that it holds at its end get no answer, so they are asked of the next leader.

@@ -58,6 +58,7 @@ class Planning : public ::testing::Test, public JobsHarness {
     };
     Planner::Parts parts{executor(), store(), propose, clock_};
     parts.may_delete_by_age = [this] { return !restored_; };
+    parts.term = ++term_;
     planner_.emplace(parts, options_);
     for (FakeWorker& worker : workers_) Beat(worker);
   }
@@ -149,6 +150,7 @@ class Planning : public ::testing::Test, public JobsHarness {
   membership::MajorityClock clock_{executor()};
   PlannerOptions options_;
   int lost_orders_ = 0;
+  uint64_t term_ = 0;
   std::deque<FakeWorker> workers_;
   bool restored_ = false;
   std::optional<Planner> planner_;
@@ -204,6 +206,20 @@ TEST_F(Planning, ANewLeaderLearnsOfTheAttempts) {
   EXPECT_THAT(first.Tasks(), ElementsAre("m1", "m2"));
   EXPECT_THAT(second.Tasks(), ElementsAre("r0"));
   EXPECT_THAT(second.places, SizeIs(1));
+}
+
+TEST_F(Planning, ANewLeaderRepeatsNoNumberOfAnAttempt) {
+  FakeWorker& cut_off = AddWorker(1);
+  Submit(1, 0);
+  Pass();
+  EXPECT_EQ(cut_off.running.at("m0").attempt().number(), 0u);
+  cut_off.alive = false;
+  NewLeader();
+  FakeWorker& other = AddWorker(2);
+  Submit(1, 0, "second");
+  Pass(env::seconds(2));
+  EXPECT_EQ(other.running.at("m0").attempt().number(), 2000u);
+  EXPECT_EQ(other.running.at("+m0").attempt().number(), 0u);
 }
 
 TEST_F(Planning, ASlowTaskGetsOneSecondAttemptAndTheLoserIsCancelled) {

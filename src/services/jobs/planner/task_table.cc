@@ -41,6 +41,11 @@ void PlannedJob::Requeue(bool reduce, uint32_t index) {
   (first ? of.fresh : of.again).insert(index);
 }
 
+void TaskTable::Note(const RecordChange& change) {
+  changes_.insert(change);
+  if (!caught_up_) last_older_job_ = std::max(last_older_job_, change.job);
+}
+
 PlannedJob* TaskTable::Find(uint64_t job) {
   const auto found = live_.find(job);
   return found != live_.end() && found->second.loaded ? &found->second : nullptr;
@@ -197,7 +202,7 @@ void TaskTable::NoteHistory(PlannedJob& job, const jobspb::Task& record, Planned
   task->failed_on.clear();
   for (const jobspb::Task::Ended& ended : record.history()) {
     if (job.loaded) reported_.insert(ended.id());
-    task->attempts = std::max(task->attempts, ended.number() + 1);
+    task->attempts = std::max(task->attempts, ended.number() % kAttemptsOfTerm + 1);
     task->worker = &*job.texts.insert(ended.worker()).first;
     if (ended.how() != jobspb::Task::Ended::SUCCEEDED) task->failed_on.push_back(task->worker);
   }

@@ -22,6 +22,10 @@
 
 namespace cairn::jobs {
 
+// The numbers of attempts are not in the log. So each leader numbers those of an older job in a range
+// of its own, which begins at its term times this.
+inline constexpr uint32_t kAttemptsOfTerm = 1000;
+
 struct PlannedTask {
   jobspb::Task::State state = jobspb::Task::OPEN;
   uint32_t round = 0;
@@ -96,7 +100,13 @@ class TaskTable {
  public:
   TaskTable(env::Executor& executor, mvcc::Store& store) : executor_(executor), store_(store) {}
 
-  void Note(const RecordChange& change) { changes_.insert(change); }
+  void Note(const RecordChange& change);
+  // From now on, changes are of this leader's term.
+  void NoteCaughtUp() { caught_up_ = true; }
+  // Whether an earlier leader may have begun attempts of it.
+  bool IsOlder(const PlannedJob& job) const {
+    return job.inherited || job.record.id() <= last_older_job_;
+  }
   // Reads all records that have changed, and loads some more. Returns true if more is to be loaded.
   // After an error the task table may mix old and new, so use it only after a call that succeeds.
   Result<bool> Follow();
@@ -129,6 +139,8 @@ class TaskTable {
   mvcc::Store& store_;
   std::optional<uint64_t> next_job_ = 0;  // to load
   std::set<RecordChange> changes_;
+  bool caught_up_ = false;
+  uint64_t last_older_job_ = 0;
   std::set<uint64_t> reported_;
   objects::NodeRecords nodes_;
   std::map<uint64_t, PlannedJob> live_;

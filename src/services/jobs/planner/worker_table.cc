@@ -132,7 +132,7 @@ void WorkerTable::Judge(LiveAttempt& attempt) {
   if (!task.open() || task.round != attempt.told.attempt().round()) return Cancel(attempt);
   if (attempt.wanted()) return;
   attempt.standing = Standing::kWanted;
-  task.attempts = std::max(task.attempts, attempt.told.attempt().number() + 1);
+  task.attempts = std::max(task.attempts, attempt.told.attempt().number() % kAttemptsOfTerm + 1);
   job->AddRunning(id, 1);
 }
 
@@ -153,7 +153,8 @@ LiveAttempt& WorkerTable::Assign(LiveWorker& worker, PlannedJob& job, bool reduc
   jobspb::Attempt& made = *attempt.told.mutable_attempt();
   made.set_id(id);
   made.set_round(task.round);
-  made.set_number(task.attempts++);
+  const uint64_t first = task_table_.IsOlder(job) ? term_ * kAttemptsOfTerm : 0;
+  made.set_number(static_cast<uint32_t>(first + task.attempts++));
   made.mutable_task()->set_job(job.record.id());
   made.mutable_task()->set_reduce(reduce);
   made.mutable_task()->set_index(index);

@@ -52,8 +52,13 @@ struct LiveWorker {
 
 class WorkerTable {
  public:
-  WorkerTable(env::Executor& executor, TaskTable& task_table, const PlannerOptions& options)
-      : executor_(executor), task_table_(task_table), options_(options), began_(executor.Now()) {}
+  WorkerTable(env::Executor& executor, TaskTable& task_table, const PlannerOptions& options,
+              uint64_t term)
+      : executor_(executor),
+        task_table_(task_table),
+        options_(options),
+        term_(term),
+        began_(executor.Now()) {}
 
   void OnBeat(jobspb::Beat beat, QueryAnswer answer);
   // Drops silent workers, and judges all attempts by the task table.
@@ -80,6 +85,7 @@ class WorkerTable {
   env::Executor& executor_;
   TaskTable& task_table_;
   const PlannerOptions options_;
+  const uint64_t term_;
   const env::Time began_;
   std::map<uint64_t, LiveWorker> workers_;
 };

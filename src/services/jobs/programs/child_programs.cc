@@ -53,8 +53,9 @@ class AttemptChildren final : public ChildPrograms {
     options.guardian = setting_.guardian;
     // A shell must look into the working directory first too.
     const bool shell = SplitCommand(step.command).NeedsShell();
-    WatchedPipes pipes = shell ? WatchPipes(step.command) : WatchedPipes();
-    if (shell) options.argv.back() = std::move(pipes.script);
+    const std::optional<size_t> script = ScriptAmong(options.argv);
+    WatchedPipes pipes = script ? WatchPipes(options.argv[*script]) : WatchedPipes();
+    if (script) options.argv[*script] = std::move(pipes.script);
     options.environment.reserve(variables_.size());
     for (const auto& [name, value] : variables_)
       options.environment.push_back(name + (shell && name == "PATH" ? "=.:" : "=") + value);
@@ -65,6 +66,7 @@ class AttemptChildren final : public ChildPrograms {
          .timeout = spec_.timeout,
          .reporter_prefix = spec_.reporter_prefix,
          .stages = std::move(pipes.stages),
+         .is_grep = IsGrep(step.words),
          .pipefail = spec_.pipefail,
          .task = (task_.is_map ? "map " : "reduce ") + std::to_string(task_.index),
          .confinement = setting_.confinement,

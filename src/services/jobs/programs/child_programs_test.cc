@@ -101,6 +101,8 @@ TEST_F(ChildProgramsTest, AFailedStageOfAPipeWarnsOrFails) {
            {"echo a | sh -c 'cat; kill -9 $$' | cat", "signal 9"},
            {"exec 2> /dev/null ; exec sh -c 'echo a; exit 3' | cat ; true", "status 3"},
            {"set -e ; { echo a; false; echo b; } | cat", "status 1"},
+           {"for s in 0 5 0; do (exit $s) | cat; done | cat ; echo a", "status 5"},
+           {"f() { (echo a; exit 6) | cat; } ; if (f | cat) then :; fi", "status 6"},
            {"{ echo a; grep a missing; }|cat | cat", "status 2"}}) {
     SCOPED_TRACE(script);
     spec_.pipefail = false;
@@ -116,15 +118,24 @@ TEST_F(ChildProgramsTest, AFailedStageOfAPipeWarnsOrFails) {
 }
 
 TEST_F(ChildProgramsTest, AStageThatIsNoLongerNeededHasNotFailed) {
-  spec_.pipefail = true;
   // Python too ignores SIGPIPE, and exits with status 1.
   for (const char* script : {"yes | cat | head -n 1", "( trap '' PIPE; yes ) | head -n 1",
-                             "sh -c 'echo y; kill -PIPE $$' | cat", "A=b grep a | cat ; echo y"}) {
+                             "sh -c 'echo y; kill -PIPE $$' | cat", "A=b grep a | cat ; echo y",
+                             "for i in 1 2; do (trap '' PIPE; yes) | head -n 1; done | uniq"}) {
     EXPECT_EQ(Run(script).status(), OkStatus()) << script;
     EXPECT_EQ(output_ + warning_, "y\n") << script;
   }
   spec_.nonzero_exit_fails = false;
   EXPECT_TRUE(Run("exit 3 | cat").ok());
+}
+
+TEST_F(ChildProgramsTest, OnlyAGrepMayEndWithStatusOne) {
+  EXPECT_EQ(Run("cat | grep a").status(), OkStatus());
+  for (const char* script :
+       {"false | grep a", "cat | grep a missing", "cat | grep a ; false", "false && cat | grep a",
+        "! echo a | grep a", "loggrep() { false; } ; loggrep | cat"}) {
+    EXPECT_EQ(Run(script).status().code(), StatusCode::kAborted) << script;
+  }
 }
 
 TEST_F(ChildProgramsTest, SilenceEndsInATimeoutOrInCancel) {

@@ -57,9 +57,9 @@ class PipedChild final : public Program {
     if (!rules_.stages.empty()) {
       auto pipe = env::posix::MakePipe();
       if (!pipe.ok()) return pipe.status();
-      reports_ = *std::move(pipe);
-      ::fcntl(reports_.read.get(), F_SETFL, O_NONBLOCK);
-      options.descriptors.push_back({kStageReportDescriptor, reports_.write.get()});
+      report_pipe_ = *std::move(pipe);
+      ::fcntl(report_pipe_.read.get(), F_SETFL, O_NONBLOCK);
+      options.descriptors.push_back({kStageReportDescriptor, report_pipe_.write.get()});
     }
     pipe_bytes_ = static_cast<size_t>(
         std::min(::fcntl(stdin_.get(), F_GETPIPE_SZ), ::fcntl(stdout_.get(), F_GETPIPE_SZ)));
@@ -142,10 +142,11 @@ class PipedChild final : public Program {
 
   // Also ends early if a pipe is closed, if stderr has bytes, or if the program exits.
   Status Wait(env::Duration longest, bool for_pipes, bool has_input) {
-    std::array<pollfd, 4> fds = {{{child_->pidfd(), POLLIN, 0},
+    std::array<pollfd, 5> fds = {{{child_->pidfd(), POLLIN, 0},
                                   {stderr_.get(), POLLIN, 0},
                                   {stdout_.get(), static_cast<short>(for_pipes ? POLLIN : 0), 0},
-                                  {has_input ? stdin_.get() : -1, POLLOUT, 0}}};
+                                  {has_input ? stdin_.get() : -1, POLLOUT, 0},
+                                  {report_pipe_.read.get(), POLLIN, 0}}};
     const timespec timeout{0, static_cast<long>(longest.count())};
     const Clock::time_point before = Clock::now();
     if (::ppoll(fds.data(), fds.size(), &timeout, nullptr) < 0 && errno != EINTR)
@@ -153,6 +154,7 @@ class PipedChild final : public Program {
     // Any more time has passed while this process was suspended.
     idle_ += std::min<env::Duration>(Clock::now() - before, longest);
     if (fds[0].revents != 0 && !exit_) return OnExit();
+    if (fds[4].revents != 0) ReadReports();
     return fds[1].revents != 0 ? ReadStderr() : OkStatus();
   }
 
@@ -161,6 +163,13 @@ class PipedChild final : public Program {
     const size_t got = ReadFrom(stderr_, bytes);
     if (got > 0) idle_ = {};
     return reader_.Feed({bytes.data(), got});
+  }
+
+  bool ReadReports() {
+    std::array<char, 16 << 10> bytes;
+    const size_t got = ReadFrom(report_pipe_.read, bytes);
+    reports_.Feed({bytes.data(), got});
+    return got > 0;
   }
 
   // Ends the program, if it still runs, and all that it has started.
@@ -180,7 +189,12 @@ class PipedChild final : public Program {
   Status OnExit() {
     if (Status s = DrainStderr(); !s.ok()) return s;
     if (Status s = CheckConfinement(); !s.ok()) return s;
-    if (exit_->signal == 0 && exit_->status <= rules_.highest_good_status) return CheckStages();
+    for (int i = 0; i <= 64 && ReadReports(); ++i) {  // bounded as for stderr
+    }
+    const bool found_nothing =
+        exit_->status == 1 && (rules_.is_grep || reports_.ends_with_empty_grep());
+    if (exit_->signal == 0 && (exit_->status <= rules_.highest_good_status || found_nothing))
+      return CheckStages();
     std::string cause = ExitText(*exit_);
     if (exit_->signal == 0 && cause == exit_->ToString() && rules_.advise) {
       const std::string advice = rules_.advise(exit_->status, !reader_.LastLines().empty());
@@ -190,17 +204,16 @@ class PipedChild final : public Program {
   }
 
   Status CheckStages() {
-    std::array<char, kMaxStageReportBytes> bytes;
-    const size_t got = ReadFrom(reports_.read, bytes);
-    const std::optional<FailedStage> failed =
-        FindFailedStage(rules_.stages, {bytes.data(), got}, rules_.highest_good_status);
+    const std::optional<FailedStage>& failed = reports_.failed();
     if (!failed) return OkStatus();
     const std::string cause = "has a stage that " + ExitText({.status = failed->status}) + ": " +
                               CommandText(rules_.stages[failed->index].command);
-    if (rules_.pipefail) return Failure(StatusCode::kAborted, cause);
-    warning_ = rules_.task + " may lack records: " +
-               Explained(cause + "\nTo make that a failure, add -D " +
-                         std::string(property::kPipefail) + "=true");
+    if (rules_.pipefail) {
+      return Failure(StatusCode::kAborted,
+                     cause + "\nIf that is no failure, write the stage as { STAGE || true; }, or " +
+                         "add -D " + std::string(property::kPipefail) + "=false");
+    }
+    warning_ = rules_.task + " may lack records: " + Explained(cause);
     return OkStatus();
   }
 
@@ -243,7 +256,8 @@ class PipedChild final : public Program {
   Descriptor stdin_;
   Descriptor stdout_;
   Descriptor stderr_;
-  env::posix::PipeEnds reports_;  // of the stages; they all fit into the pipe
+  env::posix::PipeEnds report_pipe_;
+  StageReports reports_{rules_.stages, rules_.highest_good_status};
   std::string warning_;
   size_t pipe_bytes_ = 0;
   std::unique_ptr<env::posix::Child> child_;

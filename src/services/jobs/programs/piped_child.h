@@ -25,7 +25,8 @@ struct ChildRules {
   std::string reporter_prefix = "reporter:";
   // If there are any, the child reports their ends on kStageReportDescriptor.
   std::vector<PipeStage> stages = {};
-  bool pipefail = false;  // a failed stage is an error, and not a warning
+  bool is_grep = false;   // so status 1 is no failure
+  bool pipefail = true;   // a failed stage is an error, and not a warning
   std::string task = {};  // "map 3", for that warning
   Confinement* confinement = nullptr;
   ProgramFolders folders = {};

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <map>
 #include <utility>
 
 #include "src/base/text.h"
@@ -13,14 +14,15 @@
 namespace cairn::jobs {
 namespace {
 
-constexpr size_t kMaxStages = kMaxStageReportBytes / sizeof "999 255";
+constexpr size_t kMaxStages = 500;  // the script grows with each, and must fit into an argument
+constexpr size_t kLongestReport = 16;
 constexpr int kSigpipeStatus = 141;  // as a shell reports that signal
 
 bool IsAmong(std::string_view word, std::initializer_list<std::string_view> words) {
   return std::ranges::count(words, word) > 0;
 }
 
-// Finds the stages of the pipes that are outside of compound commands. A wrong guess would change the
+// Finds the stages of all pipes that are outside of substitutions. A wrong guess would change the
 // command, so it gives up at any doubt.
 class PipeScanner {
  public:
@@ -34,24 +36,33 @@ class PipeScanner {
 
   // False: it has given up.
   bool Scan() {
-    // The patterns of `case` have bars and lone parentheses.
-    sure_ = text_.find("esac") == std::string_view::npos;
+    // The patterns of `case` have bars and lone parentheses. With bash's lastpipe, the last stage
+    // must stay in the shell itself.
+    sure_ = text_.find("esac") == text_.npos && text_.find("lastpipe") == text_.npos;
     while (sure_ && at_ < text_.size()) TakeToken();
     EndStage(/*last=*/true);
-    return sure_ && depth_ == 0 && places_.size() <= kMaxStages;
+    return sure_ && levels_.size() == 1 && places_.size() <= kMaxStages;
   }
 
+  // Those of one pipe follow each other.
   const std::vector<Place>& places() const { return places_; }
-  bool has_inner_pipe() const { return has_inner_pipe_; }
+  bool has_hidden_pipe() const { return has_hidden_pipe_; }
+  bool has_inner_pipe() const { return has_inner_pipe_; }  // in a compound command
 
  private:
+  // The script, or a compound command in it.
+  struct Level {
+    bool hidden = false;          // in parentheses of bash that begin no subshell, as in <(a | b)
+    std::optional<size_t> stage;  // where the current command begins
+    std::vector<Place> pipe;      // the stages before that
+  };
+
   bool Next(std::string_view token) const { return text_.substr(at_).starts_with(token); }
   bool Skip(std::string_view token) {
     if (!Next(token)) return false;
     at_ += token.size();
     return true;
   }
-  bool InPipe() const { return !places_.empty() && !places_.back().last; }
 
   void TakeToken() {
     if (Skip(" ") || Skip("\t") || Skip("\\\n")) return;
@@ -59,13 +70,12 @@ class PipeScanner {
       at_ = std::min(text_.find('\n', at_), text_.size());
     } else if (Skip("\n")) {
       begins_command_ = true;
-      if (stage_) EndStage(/*last=*/true);  // a pipe may go on in the next line
-    } else if (Next("&>")) {
-      sure_ = false;  // shells disagree on its meaning
+      if (levels_.back().stage) EndStage(/*last=*/true);  // a pipe may go on in the next line
+    } else if (Next("&>") || Next("((")) {
+      sure_ = false;  // shells disagree on their meaning
     } else if (Skip("&&") || Skip("||") || Skip(";") || Skip("&")) {
       EndStage(/*last=*/true);
     } else if (Skip("|")) {
-      has_inner_pipe_ = has_inner_pipe_ || depth_ > 0;
       EndStage(/*last=*/false);
     } else {
       TakeWord();
@@ -74,13 +84,16 @@ class PipeScanner {
 
   void EndStage(bool last) {
     begins_command_ = true;
-    if (depth_ > 0 || (last && !InPipe())) {
-      if (depth_ == 0) stage_.reset();
-    } else if (stage_) {
-      places_.push_back({*std::exchange(stage_, std::nullopt), word_end_, last});
-    } else {
-      sure_ = false;
-    }
+    Level& level = levels_.back();
+    const std::optional<size_t> begin = std::exchange(level.stage, std::nullopt);
+    if (level.hidden && !last) has_hidden_pipe_ = true;
+    if (level.hidden || (last && level.pipe.empty())) return;
+    sure_ = sure_ && begin.has_value();
+    level.pipe.push_back({begin.value_or(0), word_end_, last});
+    if (!last) return;
+    has_inner_pipe_ = has_inner_pipe_ || levels_.size() > 1;
+    places_.insert(places_.end(), level.pipe.begin(), level.pipe.end());
+    level.pipe.clear();
   }
 
   // A parenthesis counts as a word here.
@@ -93,10 +106,17 @@ class PipeScanner {
     const bool opens = reserved && IsAmong(word, {"(", "{", "if", "while", "until", "for"});
     const bool closes = reserved && IsAmong(word, {")", "}", "fi", "done"});
     const bool leads = reserved && IsAmong(word, {"!", "then", "elif", "else", "do"});
-    depth_ += (opens ? 1 : 0) - (closes ? 1 : 0);
-    if (depth_ < 0 || (reserved && word == "[[")) sure_ = false;
+    const bool in_for = !reserved && word == "do" && levels_.size() > 1;  // as in `for x do`
+    if ((closes && levels_.size() == 1) || in_for || (reserved && word == "[[")) {
+      sure_ = false;
+      return;
+    }
+    const bool hidden = levels_.back().hidden || !begins_command_;
+    if (closes || (leads && word != "!")) EndStage(/*last=*/true);
+    if (closes) levels_.pop_back();
+    if (!levels_.back().stage && !leads) levels_.back().stage = begin;
+    if (opens) levels_.emplace_back().hidden = hidden;
     begins_command_ = (opens && word != "for") || closes || leads;
-    if (!stage_ && !leads) stage_ = begin;
     word_end_ = at_;
   }
 
@@ -121,6 +141,7 @@ class PipeScanner {
       sure_ = at_ <= text_.size();
       at_ = std::min(at_, text_.size());
     } else if (closer == '\'' || closer == '`') {
+      has_hidden_pipe_ = has_hidden_pipe_ || (closer == '`' && Next("|"));
       ++at_;
     } else if (IsInDoubt(closer)) {
       sure_ = false;
@@ -131,7 +152,7 @@ class PipeScanner {
     } else if (Next("`") || Next("\"") || (closer != '"' && Next("'"))) {
       closers += text_[at_++];
     } else if (!Skip(">&") && !Skip("<&") && !Skip(">|")) {
-      has_inner_pipe_ = has_inner_pipe_ || (closer == ')' && Next("|"));
+      has_hidden_pipe_ = has_hidden_pipe_ || (closer == ')' && Next("|"));
       ++at_;
     }
   }
@@ -147,61 +168,93 @@ class PipeScanner {
   const std::string_view text_;
   size_t at_ = 0;
   bool sure_ = true;
-  int depth_ = 0;  // of compound commands
+  std::vector<Level> levels_{1};
   bool begins_command_ = true;
-  std::optional<size_t> stage_;  // where the current command of depth 0 begins
   size_t word_end_ = 0;
   std::vector<Place> places_;
+  bool has_hidden_pipe_ = false;
   bool has_inner_pipe_ = false;
 };
 
-bool IsGrep(const PipeStage& stage) {
-  for (const CommandWord& word : SplitCommand(stage.command).words) {
-    if (word.text != "env" && word.text.find('=') == std::string::npos)
-      return word.text.ends_with("grep");
-  }
-  return false;
+std::string_view ProgramName(std::string_view path) { return path.substr(path.rfind('/') + 1); }
+
+bool RunsGrep(const PipeStage& stage) {
+  std::vector<std::string> words;
+  for (CommandWord& word : SplitCommand(stage.command).words) words.push_back(std::move(word.text));
+  return IsGrep(words);
 }
 
 }  // namespace
 
+bool IsGrep(std::span<const std::string> words) {
+  for (const std::string& word : words) {
+    if (word == "env" || word.find('=') != std::string::npos) continue;
+    // Somebody's own `loggrep` may well crash with that status.
+    return IsAmong(ProgramName(word),
+                   {"grep", "egrep", "fgrep", "zgrep", "zegrep", "zfgrep", "bzgrep", "xzgrep",
+                    "zstdgrep", "pcregrep", "pcre2grep", "rg"});
+  }
+  return false;
+}
+
+std::optional<size_t> ScriptAmong(std::span<const std::string> words) {
+  if (words.size() < 3 || !IsAmong(ProgramName(words[0]), {"sh", "bash", "dash"}))
+    return std::nullopt;
+  const bool has_script = IsAmong(words[1], {"-c", "-ec", "-ce", "-uc", "-euc", "-lc"});
+  return has_script && !words[2].starts_with('-') ? std::optional<size_t>(2) : std::nullopt;
+}
+
 WatchedPipes WatchPipes(std::string_view command) {
   PipeScanner scanner(command);
   WatchedPipes pipes;
-  size_t copied = 0;
+  std::multimap<size_t, std::string> additions;  // by their places in the command
   if (scanner.Scan()) {
-    pipes.complete = !scanner.has_inner_pipe();
+    pipes.complete = !scanner.has_hidden_pipe();
+    // A stage may need the descriptor for pipes of its own.
+    const std::string close =
+        scanner.has_inner_pipe() ? "" : absl::StrCat(kStageReportDescriptor, ">&- ");
     for (const PipeScanner::Place& place : scanner.places()) {
-      const std::string stage(command.substr(place.begin, place.end - place.begin));
-      pipes.script += command.substr(copied, place.begin - copied);
       // The trap also runs after `set -e`, and keeps the status. The inner subshell may `exec`.
-      absl::StrAppend(&pipes.script, "( trap 'echo ", pipes.stages.size(), " $? >&",
-                      kStageReportDescriptor, "' EXIT; ( ", stage, " ) ", kStageReportDescriptor,
-                      ">&- )");
-      pipes.stages.push_back({stage, place.last});
-      copied = place.end;
+      additions.emplace(place.begin, absl::StrCat(" ( trap 'echo ", pipes.stages.size(), " $? >&",
+                                                  kStageReportDescriptor, "' EXIT; ( "));
+      additions.emplace(place.end, " ) " + close + ") ");
+      pipes.stages.push_back({std::string(command.substr(place.begin, place.end - place.begin)),
+                              place.last, Trim(command.substr(place.end)).empty()});
     }
+  }
+  size_t copied = 0;
+  for (const auto& [at, text] : additions) {
+    pipes.script.append(command.substr(copied, at - copied)).append(text);
+    copied = at;
   }
   pipes.script += command.substr(copied);
   return pipes;
 }
 
-std::optional<FailedStage> FindFailedStage(std::span<const PipeStage> stages,
-                                           std::string_view reports, int highest_good_status) {
-  std::vector<bool> ended(stages.size() + 1);
-  for (const std::string_view line : Split(reports, '\n')) {
-    const std::vector<std::string_view> fields = Split(line, ' ');
-    size_t index = 0;
-    int status = 0;
-    if (fields.size() != 2 || !absl::SimpleAtoi({fields[0].data(), fields[0].size()}, &index) ||
-        !absl::SimpleAtoi({fields[1].data(), fields[1].size()}, &status) || index >= stages.size())
-      continue;
-    ended[index] = true;
-    if (stages[index].last || ended[index + 1] || status <= highest_good_status) continue;
-    if (status != kSigpipeStatus && (status != 1 || !IsGrep(stages[index])))
-      return FailedStage{index, status};
+void StageReports::Feed(std::string_view bytes) {
+  for (const char byte : bytes) {
+    if (byte == '\n') {
+      TakeLine(std::exchange(line_, {}));
+    } else if (line_.size() < kLongestReport) {
+      line_ += byte;
+    }
   }
-  return std::nullopt;
+}
+
+void StageReports::TakeLine(std::string_view line) {
+  const std::vector<std::string_view> fields = Split(line, ' ');
+  size_t index = 0;
+  int status = 0;
+  if (fields.size() != 2 || !absl::SimpleAtoi({fields[0].data(), fields[0].size()}, &index) ||
+      !absl::SimpleAtoi({fields[1].data(), fields[1].size()}, &status) || index >= stages_.size())
+    return;
+  const PipeStage& stage = stages_[index];
+  ++ends_[index];
+  const bool found_nothing = status == 1 && RunsGrep(stage);
+  if (stage.ends_script) ends_with_empty_grep_ = found_nothing;
+  if (failed_ || stage.last || ends_[index + 1] >= ends_[index]) return;
+  if (status > highest_good_status_ && status != kSigpipeStatus && !found_nothing)
+    failed_ = FailedStage{index, status};
 }
 
 }  // namespace cairn::jobs

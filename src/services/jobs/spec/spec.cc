@@ -422,10 +422,15 @@ void ReadProgramSettings(PropertyReader& reader, Spec& spec) {
 void ReadPipefail(PropertyReader& reader, Spec& spec) {
   reader.Flag(property::kPipefail, spec.pipefail);
   for (const Step* step : {&spec.mapper, &spec.combiner, &spec.reducer}) {
-    if (!spec.pipefail || step->command.find(" | ") == std::string::npos) continue;
-    if (SplitCommand(step->command).NeedsShell() && WatchPipes(step->command).complete) continue;
-    spec.warnings.push_back(std::string(property::kPipefail) + " does not reach every pipe in " +
-                            CommandText(step->command) + "; use bash -o pipefail -c");
+    const std::optional<size_t> index = ScriptAmong(step->words);
+    if (!spec.pipefail || !index) continue;
+    const std::string& script = step->words[*index];
+    if (script.find('|') == std::string::npos || script.find("pipefail") != std::string::npos ||
+        WatchPipes(script).complete) {
+      continue;
+    }
+    spec.warnings.push_back("Cairn cannot watch every pipe in " + CommandText(step->command) +
+                            ", so a crash may lose records; use bash -o pipefail -c");
   }
 }
 

@@ -131,7 +131,7 @@ struct Spec {
   std::vector<Shipped> shipped;
   Variables variables;  // they win over all others
   bool nonzero_exit_fails = true;
-  bool pipefail = false;  // a failed stage of a pipe fails the attempt, and does not only warn
+  bool pipefail = true;  // a failed stage of a pipe fails the attempt, and does not only warn
   std::string reporter_prefix = "reporter:";
   uint64_t max_variable_bytes = UINT64_MAX;
   env::Duration timeout = env::seconds(600);  // without input, output or stderr; 0: none

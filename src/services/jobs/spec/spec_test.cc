@@ -245,13 +245,14 @@ TEST(SpecTest, WhatIsNotObeyedGetsAWarning) {
                 ElementsAre(testing::AllOf(HasSubstr(definition.substr(0, definition.find('='))),
                                            testing::Not(HasSubstr("hidden")))));
   }
-  EXPECT_THAT(SpecOf({"-Dmapreduce.output.basename=part", "-Dmapreduce.map.java.opts=-Xmx1g",
-                      "-Dmy.own=1", "-Dcairn.pipefail=true", "-mapper", "a | b"})
-                  .warnings,
-              ElementsAre());
-  for (const char* mapper : {"sh -c 'a | b'", "( a | b ) < c", "a $(b | c) | d"}) {
-    EXPECT_THAT(SpecOf({"-Dcairn.pipefail=true", "-mapper", mapper}).warnings,
-                ElementsAre(HasSubstr("does not reach every pipe")));
+  EXPECT_THAT(
+      SpecOf({"-Dmapreduce.output.basename=part", "-Dmapreduce.map.java.opts=-Xmx1g", "-Dmy.own=1",
+              "-mapper", "a | b", "-combiner", "awk '/a | b/'", "-reducer", "bash -c 'a | b'"})
+          .warnings,
+      ElementsAre());
+  for (const char* mapper : {"sh -c 'a ; echo $? | b'", "a `b | c` | d", "a $(b | c) | d"}) {
+    EXPECT_THAT(SpecOf({"-mapper", mapper}).warnings,
+                ElementsAre(HasSubstr("cannot watch every pipe")));
   }
 }
 
@@ -262,9 +263,15 @@ TEST(SpecTest, StagesOfPipes) {
            {"x ; ! a |\n b && y || c | d & z # | e", {"a", "b", "c", "d"}},
            {quoted + " | awk '$9>1'", {quoted, "awk '$9>1'"}},
            {"while a | b; do echo done; done | (c; d) | { e; }",
-            {"while a | b; do echo done; done", "(c; d)", "{ e; }"}},
+            {"a", "b", "while a | b; do echo done; done", "(c; d)", "{ e; }"}},
+           {"f() { a | b; }; if (c | d) then e | { f; } fi", {"a", "b", "c", "d", "e", "{ f; }"}},
+           {"a <(b | c) @(d|e) | f", {"a <(b | c) @(d|e)", "f"}},
+           {"(( a | b ))", {}},
+           {"for x do a | b; done", {}},
            {"a ; b", {}},
            {"a | | b", {}},
+           {"a |& b", {}},
+           {"function f { a | b; }; f", {}},
            {"a |", {}},
            {"a | 'b", {}},
            {"case a in a | b) c ;; esac | d", {}},

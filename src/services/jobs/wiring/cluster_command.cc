@@ -1,5 +1,6 @@
 #include "src/services/jobs/wiring/cluster_command.h"
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <optional>
@@ -62,11 +63,28 @@ Status RemoveStagedVersions(s3::GatewayLink& gateway, const ObjectName& staging)
   return OkStatus();
 }
 
+// A key that may not ask gets no warning.
+bool LocksNewObjects(s3::GatewayLink& gateway, const std::string& bucket) {
+  const auto answer = gateway.Call({"GET", "/" + bucket, {{"object-lock", ""}}});
+  s3::XmlElement lock;
+  return answer.ok() && !s3::ParseXml(answer->body, "ObjectLockConfiguration", &lock) &&
+         lock.Child("Rule") != nullptr;
+}
+
 // The first signal kills the job. The second leaves at once.
 class ClusterRun {
  public:
   ClusterRun(const RunOptions& options, const Spec& spec, Display& display)
-      : options_(options), spec_(spec), display_(display) {}
+      : options_(options), spec_(spec), display_(display) {
+    struct sigaction action {};
+    ::sigaction(SIGHUP, nullptr, &action);
+    if (action.sa_handler == SIG_IGN) return;  // as under nohup
+    // Both the shell and the kernel may send it.
+    hangup_.emplace(real_.loop(), std::initializer_list<int>{SIGHUP}, [this](int signal) {
+      signals_ = std::max(signals_, 1);
+      signal_ = signal;
+    });
+  }
 
   int Run(std::span<const std::string> environment) {
     auto gateway =
@@ -77,6 +95,14 @@ class ClusterRun {
     if (!gateway.ok()) return Stop(gateway.status().message(), kNotSubmitted);
     gateway_ = *std::move(gateway);
     const std::string staging = StagingFolderOf(spec_) + "/_cairn-staging-" + Hex(NewToken());
+    const bool stages = !IsRemote(spec_.output) || !std::ranges::all_of(spec_.inputs, IsRemote);
+    const std::string bucket = ObjectName(staging).bucket;
+    if (stages && spec_.staging.empty() && LocksNewObjects(*gateway_, bucket)) {
+      return Stop("the bucket " + Quoted(bucket) +
+                      " locks new objects, so temporary copies of local files would stay there; "
+                      "add -D cairn.staging=s3://OTHER-BUCKET/tmp",
+                  kNotSubmitted);
+    }
     Runner runner{display_, tree_.emplace(*gateway_), staging,
                   std::bind_front(&ClusterRun::Submit, this)};
     Counters counters;
@@ -99,6 +125,18 @@ class ClusterRun {
     return status.code() == StatusCode::kUnavailable ? status : tree_->Remove(staging);
   }
 
+  // A closed terminal also ends the programs that write our input, so until that is whole, SIGHUP
+  // counts as Ctrl-C. Later the job goes on anyway, and needs us to fetch its output and to clear up.
+  void OutliveTerminal() {
+    hangup_.reset();
+    std::signal(SIGHUP, SIG_IGN);
+    std::signal(SIGPIPE, SIG_IGN);
+    sigset_t hangup{};
+    sigemptyset(&hangup);
+    sigaddset(&hangup, SIGHUP);
+    pthread_sigmask(SIG_UNBLOCK, &hangup, nullptr);  // a blocked one would still become pending
+  }
+
   int Submit(const Spec& spec, Counters* counters) {
     Bundle bundle(real_.env().files);
     if (const Status s = bundle.Collect(spec); !s.ok()) {
@@ -106,13 +144,17 @@ class ClusterRun {
     }
     jobspb::Submission submission;
     submission.set_token(NewToken());
-    *submission.mutable_properties() = ListOfProperties(spec.properties);
+    Properties properties = spec.properties;
+    // Workers of 0.5.0 have another default.
+    SetProperty(properties, property::kPipefail, spec.pipefail ? "true" : "false");
+    *submission.mutable_properties() = ListOfProperties(properties);
     const Result<RequestBody> body = bundle.BodyWith(std::move(submission));
     if (!body.ok()) return Stop(body.status().message(), kNotSubmitted);
     // Once it has answered, the link tries again when it fails.
     if (const Status s = gateway_->Call({.path = "/_cairn/health"}).status(); !s.ok()) {
       return Stop(s.message(), kNotSubmitted);
     }
+    OutliveTerminal();
     submitting_ = true;
     Result<jobspb::Answer> answer =
         CallApi(*gateway_, "POST", "", {{"bundle", std::to_string(bundle.size())}}, *body);
@@ -210,6 +252,7 @@ class ClusterRun {
                                        ++signals_;
                                        signal_ = signal;
                                      }};
+  std::optional<env::posix::SignalWatcher> hangup_;
   Display& display_;
   std::unique_ptr<GatewayLink> gateway_;
   std::optional<StoreTree> tree_;

@@ -29,9 +29,7 @@ std::vector<frontend::Flag> HadoopOptions() {
        "files for the programs' working directory; a list with commas, in which PATH#NAME renames"},
       {"-archives|-cacheArchive", "PATH", "like -files, but unpacked from zip or tar"},
       {"-cmdenv", "NAME=VALUE", "a variable for the programs"},
-      {"-D|-jobconf", "NAME=VALUE",
-       "a property; docs/reference/jobs.md lists them. With cairn.pipefail=true, a failed stage of "
-       "a pipe is an error, not a warning"},
+      {"-D|-jobconf", "NAME=VALUE", "a property; docs/reference/jobs.md lists them"},
       {"-conf", "FILE", "properties in Hadoop's XML"},
       {"-inputformat", "CLASS",
        "TextInputFormat, CombineTextInputFormat, KeyValueTextInputFormat or NLineInputFormat"},

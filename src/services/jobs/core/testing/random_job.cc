@@ -106,13 +106,14 @@ T AnyOf(Random& random, const std::array<T, kSize>& choices) {
 
 std::string RandomText(Random& random, std::string_view delimiter) {
   using std::string_view_literals::operator""sv;
+  // No text of these begins like UTF-16.
   static constexpr std::array kWords = {""sv,
                                         "a"sv,
                                         "b"sv,
                                         "ab"sv,
                                         "a\0"sv,
-                                        "\0"sv,
-                                        "\xff\xfe"sv,
+                                        "\0\0"sv,
+                                        "\xff\xfd"sv,
                                         "größe"sv,
                                         "|"sv,
                                         "sevenby"sv,
