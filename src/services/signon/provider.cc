@@ -223,8 +223,9 @@ env::Routine<Result<WebToken>> Provider::Redeem(const CodeFlow& flow, const std:
   if (!answer->contains("id_token"))
     co_return Away("it gives no ID token; scopes must have openid");
   Result<WebToken> token = WebToken::Parse(TextOf(*answer, "id_token"));
-  if (token.ok() && (!token->IsFor(settings_) || TextOf(token->claims, "nonce") != flow.Nonce()))
-    co_return BadToken("its issuer, audience or nonce is that of another sign-on");
+  if (token.ok() && (!token->IsFor(settings_) || token->IsOfAnotherThan(settings_.client_id) ||
+                     TextOf(token->claims, "nonce") != flow.Nonce()))
+    co_return BadToken("its issuer, audience, azp or nonce is that of another sign-on");
   co_return token;
 }
 

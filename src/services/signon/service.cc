@@ -215,9 +215,19 @@ class SignOnService final : public frontend::Running {
     for (const auto& provider : providers_) {
       if (token->IsFor(provider->settings())) co_return co_await Admit(*provider, *token, request);
     }
+    const std::vector<std::string> audiences = token->Values("aud");
+    for (const auto& provider : providers_) {
+      const ProviderSettings& settings = provider->settings();
+      if (settings.issuer != TextOf(token->claims, "iss") ||
+          std::ranges::count(audiences, settings.client_id) == 0)
+        continue;
+      co_return BadToken("it was issued to the client " + Quoted(TextOf(token->claims, "azp")) +
+                         " (azp). To take other clients' tokens, give the provider " +
+                         settings.name + " the setting `audience: " + settings.client_id + "`");
+    }
     co_return BadToken("no provider in this member's --oidc-file has the issuer " +
                        Quoted(TextOf(token->claims, "iss")) + " and the audience " +
-                       Quoted(Join(token->Values("aud"), ", ")));
+                       Quoted(Join(audiences, ", ")));
   }
 
   Outcome ByCode(const Request& request) {

@@ -146,8 +146,13 @@ std::vector<std::string> WebToken::Values(std::string_view claim) const {
 bool WebToken::IsFor(const ProviderSettings& provider) const {
   return TextOf(claims, "iss") == provider.issuer &&
          std::ranges::any_of(Values("aud"), [&](const std::string& audience) {
-           return audience == provider.client_id || audience == provider.audience;
+           return audience == provider.audience ||
+                  (audience == provider.client_id && !IsOfAnotherThan(provider.client_id));
          });
+}
+
+bool WebToken::IsOfAnotherThan(const std::string& client_id) const {
+  return claims.contains("azp") && TextOf(claims, "azp") != client_id;
 }
 
 KeySet::KeySet(const boost::json::array& keys) {

@@ -21,8 +21,11 @@ struct WebToken {
   static Result<WebToken> Parse(std::string_view text);
   // The texts of a claim, which may be a list. "a.b" also finds the claim b within the claim a.
   std::vector<std::string> Values(std::string_view claim) const;
-  // By its issuer and its audience.
+  // By its issuer and its audience. Whoever the provider allows may ask for a token for
+  // ProviderSettings::audience, as pods and CI jobs do. One for the client must be the client's own.
   bool IsFor(const ProviderSettings& provider) const;
+  // Whether the claim azp names another party than this client (OpenID Connect Core, 3.1.3.7).
+  bool IsOfAnotherThan(const std::string& client_id) const;
 
   std::string algorithm;  // one with a public key
   std::string key_id;

@@ -46,6 +46,22 @@ TEST(WebTokens, AnAddressMustBeVerified) {
   EXPECT_FALSE(Judged(R"("email_verified": true)", by_email).ok());
 }
 
+TEST(WebTokens, OneForTheClientMustBeItsOwn) {
+  const auto taken = [](const std::string& claims, const std::string& settings = "") {
+    WebToken token;
+    token.claims = ParseJson(R"({"iss": "https://id.example.com/realm", )" + claims + "}");
+    return token.IsFor(ParseProviders(kSettings + settings)->at(0));
+  };
+  EXPECT_TRUE(taken(R"("aud": "cairn")"));
+  EXPECT_TRUE(taken(R"("aud": ["wiki", "cairn"], "azp": "cairn")"));
+  EXPECT_FALSE(taken(R"("aud": ["wiki", "cairn"], "azp": "wiki")"));
+  EXPECT_FALSE(taken(R"("aud": "cairn", "azp": 7)"));
+  EXPECT_FALSE(taken(R"("aud": "cairn", "azp": "wiki")", "  audience: jobs"));
+  EXPECT_TRUE(taken(R"("aud": ["jobs", "other"])", "  audience: jobs"));
+  EXPECT_TRUE(taken(R"("aud": "jobs", "azp": "runner")", "  audience: jobs"));
+  EXPECT_TRUE(taken(R"("aud": "cairn", "azp": "wiki")", "  audience: cairn"));
+}
+
 TEST(Providers, AFaultNamesItsLine) {
   for (const std::string line :
        {"  clientid: x", "  client-id: again", "  lifetime: 1y",
