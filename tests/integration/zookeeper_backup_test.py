@@ -141,6 +141,10 @@ class Backup(unittest.TestCase):
 
         self.start("--zookeeper-max-frame-bytes=500000")
         self.assertIn("--zookeeper-max-frame-bytes", self.page("restore", backup)["error"])
+        (self.cluster.folder / "large").write_bytes(backup)
+        self.restore_from(self.cluster.folder / "large", 1, "at least; nothing was changed", "--timeout=10s")
+        with session(self.address) as client:
+            client.create("/still-writable")
         self.start("--zookeeper-sweep-interval=10ms", size=3)
         self.assertIn("its end is missing", self.page("restore", backup[:-100])["error"])
         with socket.create_connection(self.admin.split(":")) as broken:

@@ -178,6 +178,9 @@ class ZooKeeper(unittest.TestCase):
         tls = {"use_ssl": True, "ca": authority.path("ca.pem"), "certfile": authority.path("admin.pem"),
                "keyfile": authority.path("admin.key")}
         with cluster, connect(address) as plain, connect(address, **tls) as admin:
+            # The tree is unused, but only the super user may begin an import.
+            done = run_cairn("import-zookeeper", address, f"--to={address}", "--finish")
+            self.assertIn("a permission is missing", done.stderr)
             plain.create("/a", b"x", [make_acl("digest", "nobody:x", all=True)])
             self.assertRaises(NoAuthError, plain.get, "/a")
             self.assertEqual(admin.get("/a")[0], b"x")

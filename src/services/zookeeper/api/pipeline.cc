@@ -26,6 +26,11 @@ constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
 // Time for a person to type `addauth`. A stranger must not keep ephemeral nodes for ever.
 constexpr env::Duration kLoginTimeout = env::seconds(30), kOwnersLoginTimeout = env::seconds(3);
 
+bool HasSuperUsers(const Options& options) {
+  return !options.super_digest.empty() || !options.super_subject.empty() ||
+         !options.super_sasl_users.empty();
+}
+
 }  // namespace
 
 Pipeline::Pipeline(Service& service, Connection& connection)
@@ -184,7 +189,7 @@ bool Pipeline::ProposeWrites() {
   command.time_ms = service_.copy.clock.NowMs();
   command.ttl_nodes = service_.options.ttl_nodes;
   command.enforce_quota = service_.options.enforce_quota;
-  command.only_super_imports = !service_.options.super_digest.empty();
+  command.only_super_imports = HasSuperUsers(service_.options);
   command.caller = authentication_.caller();
   command.frames = frames.substr(0, size);
   std::string rewritten;

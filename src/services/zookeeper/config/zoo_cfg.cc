@@ -233,7 +233,8 @@ Status AddZooCfg(TextOfFile read, FlagValues* values) {
   ReadSimpleKeys(keys, file);
   ReadZooLogins(keys);
   const std::optional<ZooServer> own = ReadZooServers(keys, read);
-  if (values->Given("listen-zookeeper-urls")) {
+  const bool own_ports = !values->Given("listen-zookeeper-urls");
+  if (!own_ports) {
     if (!keys.Has("listen-zookeeper-urls")) {
       keys.Doubt(values->given.at("listen-zookeeper-urls"),
                  " is empty, so the ports of " + Quoted(file.value) + " stay closed; leave it out");
@@ -243,7 +244,7 @@ Status AddZooCfg(TextOfFile read, FlagValues* values) {
                           " has no clientPort; add it, or choose its line server.N with "
                           "--zookeeper-server-id");
   }
-  ReadZooClientTls(keys);
+  ReadZooClientTls(keys, own_ports);
   ReadAdminServer(keys);
   ReadPrometheus(keys);
   if (const std::vector<std::string> rest = keys.Rest(); !rest.empty()) {

@@ -3,6 +3,7 @@
 
 #include "src/base/text.h"
 #include "src/net/tls/ciphers.h"
+#include "src/services/frontend/config/address.h"
 #include "src/services/frontend/config/values.h"
 #include "src/services/zookeeper/config/zoo_cfg_keys.h"
 
@@ -141,24 +142,34 @@ void ReadZooLogins(ZooKeys& keys) {
   }
 }
 
-void ReadZooClientTls(ZooKeys& keys) {
+void ReadZooClientTls(ZooKeys& keys, bool own_ports) {
   const auto has_tls = [](const std::string& text) {
     const auto url = ParseZooKeeperUrl(text);
     return url.ok() && url->tls();
   };
   if (std::ranges::none_of(keys.flags().GetList("listen-zookeeper-urls"), has_tls)) return;
+  // --address gives flags of TLS too, after this file has been read. It reports its errors then.
+  FlagValues flags = keys.flags();
+  if (!FollowAddress(Runs::kMember, &flags).ok()) return;
   const bool asks =
-      keys.Has("trusted-ca-file") || ParseBool(keys.flags().Get("client-cert-auth")) == true;
+      !flags.Get("trusted-ca-file").empty() || ParseBool(flags.Get("client-cert-auth")) == true;
+  const bool optional = ParseBool(flags.Get("client-cert-optional")) == true;
   const std::optional<Setting> key = keys.Peek("ssl.clientAuth");
   const std::string wanted = keys.TakeWord("ssl.clientAuth", "");
   if (wanted == "none" || wanted == "want") {
-    if (asks) {
+    if (asks && !optional) {
       keys.Warn(*key, " yields to --trusted-ca-file: clients with TLS must show a certificate");
-    } else if (wanted == "want") {
+    } else if (!asks && wanted == "want") {
       keys.Warn(*key, " works like none: clients get x509 ids only with --trusted-ca-file");
     }
   } else if (key && !asks) {
     keys.Doubt(*key, " needs --trusted-ca-file, because Java's key stores are not read");
+  } else if (optional && (key || own_ports)) {
+    // ZooKeeper's default is `need`.
+    keys.Refuse(key.value_or(flags.given.at("listen-zookeeper-urls")),
+                " demands certificates of clients, but " + flags.Shown("client-cert-optional") +
+                    " admits them without; write ssl.clientAuth=want, or give "
+                    "--client-cert-optional=false");
   }
   ReadTlsChecks(keys, "ssl.", "client-crl-file", "client-cert-allowed-hostname");
   if (const auto own = keys.Take("ssl.authProvider"); own && own->value != "x509") {

@@ -60,7 +60,8 @@ class ZooKeys {
 // Who may do what: ACLs, logins and super users. In zoo_cfg_access.cc, as are the next two.
 void ReadZooLogins(ZooKeys& keys);
 // The keys ssl.*, after the ports for clients are known.
-void ReadZooClientTls(ZooKeys& keys);
+// `own_ports`: the file has given the ports, and not a flag.
+void ReadZooClientTls(ZooKeys& keys, bool own_ports);
 // Returns whether the file protects the connections between servers.
 bool ReadZooPeerProtection(ZooKeys& keys, bool has_peers);
 

@@ -174,6 +174,21 @@ TEST(ZooCfgKeys, TheseGetAWarningOfTheirOwn) {
   }
 }
 
+TEST(ZooCfgKeys, OptionalCertificatesMustAgreeWithClientAuth) {
+  const auto made = [](const std::string& line) {
+    return Make({"--data-dir=d", "--cert-file=c", "--key-file=k", "--trusted-ca-file=ca",
+                 "--client-cert-optional"},
+                {{"zoo.cfg", "secureClientPort=2\n" + line}});
+  };
+  for (const std::string line : {"", "ssl.clientAuth=need"})
+    ExpectIn(Refusal(made(line)), "write ssl.clientAuth=want");
+  for (const std::string line : {"ssl.clientAuth=want", "ssl.clientAuth=none"}) {
+    const Result<Made> config = made(line);
+    ASSERT_EQ(Refusal(config), "");
+    EXPECT_EQ(Join(config->warnings, "|").find("clientAuth"), std::string::npos);
+  }
+}
+
 TEST(ZooCfgKeys, TheseAreHarmless) {
   constexpr std::string_view kKeys = R"(
     admin.idleTimeout, admin.rateLimiterIntervalInMS, advancedFlowControlEnabled, audit.impl.class,

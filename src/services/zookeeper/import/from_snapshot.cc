@@ -2,6 +2,8 @@
 // (docs/operating/zookeeper-backup.md).
 #include <absl/functional/function_ref.h>
 
+#include <algorithm>
+
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/services/zookeeper/import/import.h"
@@ -30,6 +32,22 @@ Status WriteNodes(Side& target, std::span<const Call> batch) {
   return OkStatus();
 }
 
+// A member tells its limit only by closing the connection. So it gets a read of the same size as
+// `largest`, while a failure still changes nothing. A read ignores what follows its arguments.
+Status CheckTakes(Side& target, const Call& largest) {
+  if (const Result<Error> reached = target.Ask(call::Sync()); !reached.ok())
+    return reached.status();
+  Call read = call::Exists(kRootPath);
+  read.body.resize(std::max(read.body.size(), largest.body.size()));
+  const Result<Error> answer = target.Ask(read);
+  if (answer.ok()) return OkStatus();
+  return {answer.status().code(), answer.status().message() + ". The node " +
+                                      Quoted(JuteReader(largest.body).String()) +
+                                      " needs a --zookeeper-max-frame-bytes of " +
+                                      std::to_string(kRequestHeaderBytes + largest.body.size()) +
+                                      " at least; nothing was changed"};
+}
+
 Status LoadNodes(Side& target, SnapshotCalls& calls) {
   const auto write = [&target](std::span<const Call> batch) { return WriteNodes(target, batch); };
   if (Status s = ForEachBatch(calls, write); !s.ok()) return s;
@@ -49,13 +67,24 @@ Status ImportSnapshot(const env::Env& env, const importing::RunTurn& turn, const
   const auto tree = SavedTree::Open(env.files, place, options.say);
   if (!tree.ok()) return tree.status();
   importing::SnapshotCalls check((*tree)->NewPass());
-  const Status sound = importing::ForEachBatch(check, [](auto) { return OkStatus(); });
+  Call largest;
+  const Status sound = importing::ForEachBatch(check, [&largest](std::span<const Call> batch) {
+    for (const Call& each : batch) {
+      if (each.body.size() > largest.body.size()) largest = each;
+    }
+    return OkStatus();
+  });
   if (!sound.ok()) return {sound.code(), Quoted(place.path) + ": " + sound.message()};
   options.say("the backup is sound; it has no change after zxid 0x" + log::Hex(check.zxid()));
   turn(env::Duration(0));  // the loop's clock has stood still meanwhile
   const int64_t skipped = importing::ZxidsSkippedAt(env.executor.UnixNanos());
-  importing::Side target("the target", env, turn, options.target,
-                         [&] { return importing::BeginImport(target, check.zxid(), skipped); });
+  bool fits = false;
+  importing::Side target("the target", env, turn, options.target, [&] {
+    return fits ? importing::BeginImport(target, check.zxid(), skipped) : OkStatus();
+  });
+  if (Status s = importing::CheckTakes(target, largest); !s.ok()) return s;
+  fits = true;
+  if (Status s = importing::BeginImport(target, check.zxid(), skipped); !s.ok()) return s;
   importing::SnapshotCalls calls((*tree)->NewPass());
   if (Status s = importing::LoadNodes(target, calls); !s.ok()) return s;
   options.say("restored " + std::to_string(calls.nodes()) + " nodes. Clients can write now" +

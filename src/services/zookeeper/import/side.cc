@@ -72,7 +72,7 @@ std::string WhyRefused(Error error) {
   if (error == Error::kNoAuth) {
     why =
         "a permission is missing; give ZooKeeper's super user as --auth, and to Cairn as "
-        "--zookeeper-super-digest";
+        "--zookeeper-super-digest; or give --cert and --zookeeper-super-subject";
   }
   if (error == Error::kNotReadOnly) why = "another run has taken the import over, or finished it";
   if (error == Error::kSystemError) why = "it may be out of space; see its log";
