@@ -1,6 +1,7 @@
 """Processes of `cairn run` and `cairn pair`, and proxies that can cut them off. Used by the tests of both commands."""
 
 import asyncio
+import base64
 import contextlib
 import http.client
 import json
@@ -11,6 +12,7 @@ import subprocess
 import threading
 
 from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, wait_for
+from production import PASSWORD
 
 EXAMPLES = ROOT / "examples/pair"
 PYTHON = "/usr/bin/python3"
@@ -103,17 +105,22 @@ class Machine(Process):
 
 
 class Copy(Machine):
-    """A process of `cairn pair`."""
+    """A process of `cairn pair`. With `tls`, a client's context, it listens on https. Requests go as `login`, which
+    at first is the copy's ETCDCTL_USER, or the root of a production cluster."""
 
-    def __init__(self, folder, endpoints, name, program, *flags, port=None, environment=None):
-        self.port = port or free_ports(1)[0]
+    def __init__(self, folder, endpoints, name, program, *flags, port=None, environment=None, tls=None):
+        self.port, self.tls = port or free_ports(1)[0], tls
+        self.login = (environment or {}).get("ETCDCTL_USER", f"root:{PASSWORD}")
+        url = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
         super().__init__(folder / f"{name}-{self.port}.log",
-                         ["pair", name, f"--endpoints={endpoints}", f"--listen-urls=http://127.0.0.1:{self.port}",
-                          *flags, "--", *program], environment)
+                         ["pair", name, f"--endpoints={endpoints}", f"--listen-urls={url}", *flags, "--", *program],
+                         environment)
 
     def call(self, method, path, body=None, headers=None, timeout_s=PATIENCE_S):
         """(status, text). The status is 0 if there is no answer."""
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout_s)) as connection:
+        connection = (http.client.HTTPSConnection("127.0.0.1", self.port, timeout=timeout_s, context=self.tls)
+                      if self.tls else http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout_s))
+        with contextlib.closing(connection):
             try:
                 connection.request(method, path, body, headers or {})
                 answer = connection.getresponse()
@@ -122,7 +129,10 @@ class Copy(Machine):
                 return 0, repr(error)
 
     def ask(self, line, key=None, timeout_s=PATIENCE_S):
-        return self.call("POST", "/", line.encode(), {"Idempotency-Key": key} if key else {}, timeout_s)
+        headers = {"Idempotency-Key": key} if key else {}
+        if self.login:
+            headers["Authorization"] = f"Basic {base64.b64encode(self.login.encode()).decode()}"
+        return self.call("POST", "/", line.encode(), headers, timeout_s)
 
     def status(self):
         status, text = self.call("GET", "/status", timeout_s=5)

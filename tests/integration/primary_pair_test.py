@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """`cairn pair` with real programs. The simulator has the races (./x sim --pair)."""
 
+import itertools
 import json
 import shutil
 import unittest
 
 import needs
+from certificates import Authority
 from cluster import Cluster, run_cairn, wait_for
 from primary_endurance import endure
 from primary_machines import EXAMPLES, PYTHON, Copy, compile_c, ticket_programs
@@ -179,10 +181,43 @@ class Secure(unittest.TestCase):
                 return Copy(cluster.folder, cluster.members[0].endpoint(), name, AUCTION, *cluster.etcdctl_flags,
                             "--user=ann:ann", "--save-line=SAVE", "--save-every=1")
             with copy("ann") as allowed, copy("bob") as refused:
+                allowed.login = "ann:ann"
                 self.assertEqual(allowed.wait_for_role("primary").ask("bid 1")[0], 200)
                 self.assertEqual(allowed.ask("bid 1"), (200, "too low; the best bid is 1"))
                 self.assertEqual(refused.wait(), 1)
                 self.assertIn("permission denied", refused.log_text())
+
+    def test_the_port_asks_the_cluster_about_each_request(self):
+        cluster = self.enterContext(SecureCluster(size=1, user="ann", prefix="cairn/pair/count/requests"))
+        authority, etcdctl = Authority(cluster.folder / "own"), cluster.etcdctl
+        authority.sign("port")
+        (cluster.folder / "both.pem").write_text("".join(
+            (each.folder / "ca.pem").read_text() for each in (authority, cluster.authority)))
+        # The copies have root's certificate, which must not count for their clients.
+        flags = [f"--cacert={cluster.folder}/both.pem", f"--cert={cluster.authority.path('root.pem')}",
+                 f"--key={cluster.authority.path('root.key')}", f"--listen-cert={authority.path('port.pem')}",
+                 f"--listen-key={authority.path('port.key')}", "--ttl=30"]
+        copies = [self.enterContext(Copy(cluster.folder, cluster.members[0].endpoint(), "count",
+                                         [PYTHON, "-c", COUNTER], *flags, tls=authority.ssl_context()))
+                  .wait_for_role(role) for role in ("primary", "backup")]
+
+        def expect(status, *logins):
+            for copy, copy.login in itertools.product(copies, logins):
+                answer = copy.ask("a")
+                self.assertEqual(answer[0], status, (copy.login, answer))
+        expect(401, None, "ann:wrong", "nobody:x", "ann")
+        expect(200, "ann:ann")
+        etcdctl("auth", "disable")
+        expect(200, None, "ann:wrong")
+        etcdctl("auth", "enable")
+        expect(401, None, "ann:wrong")
+        etcdctl("role", "grant-permission", "--prefix=true", "ann", "read", "cairn/pair/count/")
+        expect(200, "ann:ann")
+        etcdctl("role", "revoke-permission", "--prefix=true", "ann", "cairn/pair/count/requests")
+        expect(403, "ann:ann")
+        etcdctl("user", "delete", "ann")
+        expect(401, "ann:ann")
+        self.assertEqual(copies[0].status()["requests"], 8)
 
 
 if __name__ == "__main__":

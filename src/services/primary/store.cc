@@ -6,6 +6,7 @@
 #include "src/base/rotation.h"
 #include "src/base/text.h"
 #include "src/env/timer.h"
+#include "src/services/frontend/etcd/errors.h"
 #include "src/services/primary/operations.h"
 
 namespace cairn::primary {
@@ -21,7 +22,8 @@ constexpr env::Duration kAfterWatch = env::milliseconds(50);
 // Other errors depend on the member or on the moment.
 bool IsFinal(const Status& error) {
   return error.code() == StatusCode::kInvalidArgument || error.code() == StatusCode::kNotFound ||
-         error.code() == StatusCode::kPermissionDenied || error.code() == StatusCode::kOutOfRange;
+         error.code() == StatusCode::kPermissionDenied || error.code() == StatusCode::kOutOfRange ||
+         etcd::IsEtcdError(error, Reason::kAuthNotEnabled);
 }
 
 }  // namespace

@@ -48,6 +48,9 @@ class Store {
 
   env::Executor& executor() const { return dialer_.env().executor; }
   const Tell& tell() const { return tell_; }
+  client::Dialer& dialer() const { return dialer_; }
+  // The one that has answered last.
+  const membership::Url& endpoint() const { return clients_[current_]->endpoint(); }
 
   Pending Call(std::string path, std::string request, Done<std::string> done);
   Pending Txn(const etcdserverpb::TxnRequest& request, Done<etcdserverpb::TxnResponse> done);

@@ -10,6 +10,8 @@ TEST(Formats, TheBytesStayTheSame) {
   Memory memory;
   memory.Note({.time = 2, .key = "k", .input = "in", .failure = "f"}, "");
   EXPECT_EQ(codec::Encode(Passed{"n", 300, "k", "i"}), FromHex("016eac02016b0169").value());
+  EXPECT_EQ(codec::Encode(Passed{"n", 300, "k", "i", "u:p"}),
+            FromHex("016eac02016b016903753a70").value());
   EXPECT_EQ(codec::Encode(Reply{Outcome::kTooMany, "t"}), FromHex("ad030174").value());
   EXPECT_EQ(EncodePiece({300, true, "p"}), FromHex("02ac020170").value());
   EXPECT_EQ(memory.Save({.state = "s"}).substr(sizeof(Seed)),

@@ -14,6 +14,8 @@ namespace cairn::primary {
 enum class Outcome : uint16_t {
   kAnswered = 200,
   kBadRequest = 400,
+  kNoLogin = 401,
+  kForbidden = 403,
   kTooLarge = 413,
   kNotPrimary = 421,  // only between copies
   kKeyReused = 422,
@@ -46,7 +48,11 @@ struct Passed {
   int64_t revision = 0;  // of the reign that it is meant for
   std::string_view key = {};
   std::string_view input = {};
+  std::string_view login = {};  // the client's USER:PASSWORD
 };
-void Fields(auto& io, Is<Passed> auto& v) { io(v.name, v.revision, v.key, v.input); }
+void Fields(auto& io, Is<Passed> auto& v) {
+  io(v.name, v.revision, v.key, v.input);
+  io.Tail(!v.login.empty(), v.login);
+}
 
 }  // namespace cairn::primary

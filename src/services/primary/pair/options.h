@@ -11,6 +11,7 @@ namespace cairn::primary {
 
 inline constexpr size_t kMaxInputBytes = 256 << 10;
 inline constexpr size_t kMaxKeyBytes = 256;
+inline constexpr size_t kMaxLoginBytes = 1024;
 inline constexpr size_t kMaxAnswerBytes = 1 << 20;
 inline constexpr size_t kMaxStateBytes = 256 << 20;
 // How long the answer to a request with a key is remembered at least.
@@ -31,6 +32,7 @@ struct PairOptions {
   size_t max_unlogged_bytes = 16 << 20;     // of inputs and answers; the program waits then
   size_t max_open_requests = 10'000;        // further ones are refused
   size_t max_open_bytes = 64 << 20;         // likewise
+  size_t max_logins = 200;                  // that are checked at once; each takes a connection
   size_t max_remembered_bytes = 256 << 20;  // further keys are refused
   uint64_t page_batches = 128;              // a backup reads this many at a time
   size_t max_backlog_bytes = 16 << 20;      // beyond this, it stops watching and reads pages

@@ -23,9 +23,10 @@ void Passer::Serve() {
     return;
   }
   while (RequestPtr request = requests_.Take()) {
-    client_->Unary(
-        pass_, codec::Encode(Passed{options_.name, holder_.revision, request->key, request->input}),
-        this, ++last_tag_, options_.lease_time + options_.answer_timeout);
+    client_->Unary(pass_,
+                   codec::Encode(Passed{options_.name, holder_.revision, request->key,
+                                        request->input, request->login}),
+                   this, ++last_tag_, options_.lease_time + options_.answer_timeout);
     sent_.emplace(last_tag_, std::move(request));
   }
 }

@@ -1,5 +1,8 @@
 #include "src/services/primary/pair/port.h"
 
+#include <absl/strings/escaping.h>
+#include <absl/strings/match.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -22,7 +25,16 @@ void ServeStatus(Pair& pair, http::HttpCall call) {
   call.Reply(200, "application/json", json.End() + "\n");
 }
 
-void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall call) {
+// Empty unless the header has the scheme Basic.
+std::string LoginIn(const std::string& header) {
+  constexpr absl::string_view kScheme = "basic ";
+  std::string login;
+  const bool valid = absl::StartsWithIgnoreCase(header, kScheme) &&
+                     absl::Base64Unescape(header.substr(kScheme.size()), &login);
+  return valid && login.size() <= kMaxLoginBytes ? login : std::string();
+}
+
+void ServeClient(Pair& pair, Gate* gate, const http::HttpRequest& request, http::HttpCall call) {
   if (request.path == "/status" && request.method != "POST") return ServeStatus(pair, call);
   if (request.path != "/" || request.method != "POST") {
     return call.Reply(request.path == "/" ? 405 : 404, kPlainText,
@@ -30,48 +42,63 @@ void ServeClient(Pair& pair, const http::HttpRequest& request, http::HttpCall ca
   }
   std::string_view line = request.body;
   if (line.ends_with('\n')) line.remove_suffix(line.ends_with("\r\n") ? 2 : 1);
-  pair.Add({.key = request.metadata[0],
-            .input = std::string(line),
-            .done =
-                [call](Reply reply) mutable {
-                  reply.text += '\n';
-                  call.Reply(static_cast<int>(reply.outcome), kPlainText, std::move(reply.text));
-                },
-            .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
+  Request taken{.key = request.metadata[0],
+                .input = std::string(line),
+                .done =
+                    [call](Reply reply) mutable {
+                      reply.text += '\n';
+                      call.Reply(static_cast<int>(reply.outcome), kPlainText,
+                                 std::move(reply.text));
+                    },
+                .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }};
+  if (gate == nullptr) return pair.Add(std::move(taken));
+  taken.login = LoginIn(request.metadata[2]);
+  gate->Check(std::move(taken), [&pair](Request admitted) { pair.Add(std::move(admitted)); });
 }
 
-void ServeBackup(Pair& pair, bool probe, const http::CallInfo& info, std::string_view message,
-                 http::UnaryCall call) {
+// Anybody can claim to be a backup, so the primary checks the client's login too.
+void ServeBackup(Pair& pair, Gate* gate, bool probe, const http::CallInfo& info,
+                 std::string_view message, http::UnaryCall call) {
   const std::optional<Passed> passed = codec::Parse<Passed>(message);
-  if (!passed) return call.Fail({StatusCode::kInvalidArgument, "the request is malformed"});
+  if (!passed || passed->login.size() > kMaxLoginBytes)
+    return call.Fail({StatusCode::kInvalidArgument, "the request is malformed"});
   if (!pair.Serves(*passed, info.metadata[1]))
     return call.Reply(codec::Encode(Reply{Outcome::kNotPrimary}));
   if (probe) return call.Reply(codec::Encode(Reply{Outcome::kAnswered}));
-  pair.Add({.key = std::string(passed->key),
-            .input = std::string(passed->input),
-            .passed_on = true,
-            .done = [call](const Reply& reply) mutable { call.ReplyToWrite(codec::Encode(reply)); },
-            .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }});
+  Request taken{
+      .key = std::string(passed->key),
+      .input = std::string(passed->input),
+      .login = std::string(passed->login),
+      .passed_on = true,
+      .done = [call](const Reply& reply) mutable { call.ReplyToWrite(codec::Encode(reply)); },
+      .client_may_have_left = [call] { return http::ClientMayHaveLeft(call.ref()); }};
+  if (gate == nullptr) return pair.Add(std::move(taken));
+  gate->Check(std::move(taken), [&pair, name = std::string(passed->name),
+                                 revision = passed->revision](Request admitted) {
+    if (!pair.Serves({name, revision}, "")) return admitted.done({Outcome::kNotPrimary});
+    pair.Add(std::move(admitted));
+  });
 }
 
 }  // namespace
 
-std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, uint64_t open_files) {
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, Gate* gate,
+                                      uint64_t open_files) {
   http::Options options;
   options.max_request_bytes = kMaxInputBytes + (4 << 10);
   // Without a descriptor, no new connection could take the place of a silent one.
   options.max_connections = std::clamp<uint64_t>(open_files / 4 * 3, 8, 10'000);
-  options.metadata = {"idempotency-key", kClusterField};
+  options.metadata = {"idempotency-key", kClusterField, "authorization"};
   std::unique_ptr<http::Server> server = http::Server::Create(env, options);
-  server->HandleHttp("/", [&pair](const http::HttpRequest& request, http::HttpCall call) {
-    ServeClient(pair, request, call);
+  server->HandleHttp("/", [&pair, gate](const http::HttpRequest& request, http::HttpCall call) {
+    ServeClient(pair, gate, request, call);
   });
   for (const bool probe : {false, true}) {
-    server->HandleUnary(
-        probe ? kProbePath : kPassPath,
-        [&pair, probe](const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
-          ServeBackup(pair, probe, info, message, call);
-        });
+    server->HandleUnary(probe ? kProbePath : kPassPath,
+                        [&pair, gate, probe](const http::CallInfo& info, std::string_view message,
+                                             http::UnaryCall call) {
+                          ServeBackup(pair, gate, probe, info, message, call);
+                        });
   }
   return server;
 }

@@ -5,12 +5,14 @@
 #include <memory>
 
 #include "src/net/http/server.h"
+#include "src/services/primary/pair/gate.h"
 #include "src/services/primary/pair/pair.h"
 
 namespace cairn::primary {
 
-// It does not listen yet. `pair` must outlive it. `open_files` is the limit of the process.
-std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair,
+// It does not listen yet. `pair` and `gate` must outlive it. `open_files` is the limit of the process.
+// Without a gate, anybody may send requests.
+std::unique_ptr<http::Server> NewPort(const env::Env& env, Pair& pair, Gate* gate = nullptr,
                                       uint64_t open_files = UINT64_MAX);
 
 }  // namespace cairn::primary

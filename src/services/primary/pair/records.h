@@ -16,6 +16,8 @@ class Keys {
 
   const std::string& folder() const { return folder_; }
   std::string primary() const { return folder_ + "primary"; }
+  // It need not exist. Whoever may write it may send requests.
+  std::string requests() const { return folder_ + "requests"; }
   std::string log_folder() const { return folder_ + "log/"; }
   // The first batch has the number 1.
   std::string Batch(uint64_t number) const;

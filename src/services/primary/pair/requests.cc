@@ -37,10 +37,10 @@ void Requests::Add(Request request) {
     return request.done({Outcome::kTooMany, "too many requests are waiting; try again later"});
   while (!waiting_.empty() && waiting_.front()->done == nullptr) waiting_.pop_front();
   ++open_;
-  request.came = executor_.Now();
+  if (!request.came) request.came = executor_.Now();
   open_bytes_ += request.input.size();
   const RequestPtr& added = waiting_.emplace_back(std::make_shared<Request>(std::move(request)));
-  added->timer = executor_.Schedule(executor_.Now() + longest_wait_, lifetime_.Guard([this, added] {
+  added->timer = executor_.Schedule(*added->came + longest_wait_, lifetime_.Guard([this, added] {
     Finish(*added, added->taken ? UnknownOutcome(*added) : Reply{Outcome::kUnavailable, obstacle_});
   }));
   on_waiting_.Request();
@@ -52,7 +52,7 @@ RequestPtr Requests::Take() {
     waiting_.pop_front();
     if (request->done == nullptr) continue;
     // It may have gone on at another copy, and this request would undo a newer one.
-    if (executor_.Now() - request->came >= kHalfCloseTimeout && request->client_may_have_left &&
+    if (executor_.Now() - *request->came >= kHalfCloseTimeout && request->client_may_have_left &&
         request->client_may_have_left()) {
       Finish(*request,
              {Outcome::kUnavailable, "the connection was closed while the request waited"});
@@ -69,7 +69,9 @@ void Requests::Finish(Request& request, Reply reply) {
   executor_.Cancel(request.timer);
   --open_;
   open_bytes_ -= request.input.size();
-  const bool refused = reply.outcome == Outcome::kTooMany || reply.outcome == Outcome::kUnavailable;
+  const bool refused = reply.outcome == Outcome::kTooMany ||
+                       reply.outcome == Outcome::kUnavailable ||
+                       reply.outcome == Outcome::kNoLogin || reply.outcome == Outcome::kForbidden;
   if (refused && request.in_doubt) reply = UnknownOutcome(request);
   std::exchange(request.done, nullptr)(std::move(reply));
 }

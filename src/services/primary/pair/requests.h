@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "src/base/lifetime.h"
@@ -20,12 +21,14 @@ using OnReply = absl::AnyInvocable<void(Reply)>;
 struct Request {
   std::string key = {};  // empty: none
   std::string input = {};
+  std::string login = {};  // USER:PASSWORD; empty: none
   bool passed_on = false;  // by a backup, which tries again itself
   OnReply done = nullptr;  // null once it has run
   absl::AnyInvocable<bool()> client_may_have_left = nullptr;  // asked if it has waited
 
+  std::optional<env::Time> came = {};  // set if it has waited at the gate
+
   // For Requests alone.
-  env::Time came = {};
   bool taken = false;
   bool in_doubt = false;  // an earlier try may have had an effect
   env::TimerId timer = {};

@@ -1,5 +1,6 @@
 // `cairn pair` (docs/using/survive.md#cairn-pair).
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <memory>
@@ -16,6 +17,7 @@
 #include "src/env/posix/replay/replayable.h"
 #include "src/env/posix/replay/replayed_child.h"
 #include "src/env/posix/signals.h"
+#include "src/net/tls/network.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
 #include "src/services/primary/pair/port.h"
@@ -49,30 +51,36 @@ class ChildProgram final : public Program {
 struct PairSettings {
   PairOptions options;
   std::vector<membership::Url> listen;
+  tls::Settings tls;          // of the port
+  tls::Settings passing_tls;  // of the way to the primary's port
 };
 
-Result<membership::Url> ReadPlainUrl(std::string_view text) {
+Result<membership::Url> ReadPairUrl(std::string_view text) {
   const bool has_scheme = text.find("://") != std::string_view::npos;
-  auto url = membership::ParseUrl((has_scheme ? "" : "http://") + std::string(text));
-  if (!url.ok() || !url->tls()) return url;
-  return Invalid(Quoted(text) + ": the port of a pair has no TLS; put a proxy in front of it");
+  return membership::ParseUrl((has_scheme ? "" : "http://") + std::string(text));
 }
 
 Status ReadUrls(const frontend::Invocation& call, PairSettings* to) {
   const std::string list = call.Get("listen-urls");
   for (const std::string_view text : SplitList(list)) {
-    auto url = ReadPlainUrl(text);
+    auto url = ReadPairUrl(text);
     if (!url.ok()) return url.status();
     to->listen.push_back(*std::move(url));
   }
   if (to->listen.empty()) return Invalid("--listen-urls names no URL");
+  to->tls.cert_file = call.Get("listen-cert");
+  to->tls.key_file = call.Get("listen-key");
+  const bool secure = std::ranges::any_of(to->listen, &membership::Url::tls);
+  if (to->tls.cert_file.empty() == secure || to->tls.key_file.empty() == secure)
+    return Invalid("an https:// URL in --listen-urls, --listen-cert and --listen-key go together");
   const auto advertised =
-      ReadPlainUrl(call.Has("advertise-url") ? call.Get("advertise-url") : to->listen.front().text);
+      ReadPairUrl(call.Has("advertise-url") ? call.Get("advertise-url") : to->listen.front().text);
   if (!advertised.ok()) return advertised.status();
   if (advertised->port == "0") return Invalid("the other copies cannot find port 0; choose a port");
   const bool any = advertised->host == "0.0.0.0" || advertised->host == "::";
+  const std::string scheme = advertised->tls() ? "https://" : "http://";
   to->options.url =
-      any ? "http://" + env::posix::HostName() + ":" + advertised->port : advertised->text;
+      any ? scheme + env::posix::HostName() + ":" + advertised->port : advertised->text;
   return OkStatus();
 }
 
@@ -103,6 +111,10 @@ Result<PairSettings> ReadPairSettings(const frontend::Invocation& call,
   if (!timeout.ok()) return timeout.status();
   options.answer_timeout = *timeout;
   if (Status s = ReadUrls(call, &to); !s.ok()) return s;
+  to.tls.protocols = {"h2", "http/1.1"};
+  to.passing_tls.ca_file = arguments.cluster.ca_file;
+  to.passing_tls.self_signed = !arguments.cluster.verify_server;
+  to.passing_tls.protocols = {"h2"};
   return to;
 }
 
@@ -114,6 +126,15 @@ int ServePair(const Arguments& arguments, const PairSettings& settings,
   env::posix::Loop& loop = real.loop();
   const auto dialer = client::Dialer::Create(real.env(), arguments.cluster);
   if (!dialer.ok()) return Complain(dialer.status().message(), frontend::kBadCommandLine);
+  const auto network = tls::Wrap(real.env(), settings.tls);
+  if (!network.ok()) {
+    return Complain(
+        absl::StrReplaceAll(network.status().message(),
+                            {{"--cert-file", "--listen-cert"}, {"--key-file", "--listen-key"}}),
+        frontend::kBadCommandLine);
+  }
+  const auto passing = tls::Wrap(real.env(), settings.passing_tls);
+  if (!passing.ok()) return Complain(passing.status().message(), frontend::kBadCommandLine);
   const StartProgram start = [&](const Seed& seed, int64_t time,
                                  Program::OnAnswer on_answer) -> Result<std::unique_ptr<Program>> {
     auto started = env::posix::ReplayedChild::Start(loop, child, seed, time, std::move(on_answer));
@@ -128,11 +149,16 @@ int ServePair(const Arguments& arguments, const PairSettings& settings,
   Store store(**dialer, arguments.lease_time, TellUser);
   std::unique_ptr<http::Server> port;
   Status outcome;
-  pair.emplace(real.env(), store, settings.options, start, TellUser, [&](const Status& why) {
-    outcome = why;
-    port->Shutdown(env::milliseconds(200), [&loop] { loop.Stop(); });
-  });
-  port = NewPort(real.env(), *pair, open_files);
+  pair.emplace(env::Env{loop, real.env().files, **passing}, store, settings.options, start,
+               TellUser, [&](const Status& why) {
+                 outcome = why;
+                 port->Shutdown(env::milliseconds(200), [&loop] { loop.Stop(); });
+               });
+  // A copy without a login needs no gate: it can commit a request only while the store is open.
+  std::unique_ptr<Gate> gate;
+  if (!arguments.cluster.user.empty() || !arguments.cluster.cert_file.empty())
+    gate = std::make_unique<Gate>(store, settings.options);
+  port = NewPort({loop, real.env().files, **network}, *pair, gate.get(), open_files);
   for (const membership::Url& url : settings.listen) {
     if (outcome.ok()) outcome = port->Listen(url.ToAddress()).status();
   }
@@ -176,7 +202,7 @@ frontend::Command PairCommand() {
       "run a program with backups that have the same memory",
       R"(Runs a program so that its memory survives its machine. Start this on two machines or
 more, with all members in --endpoints. The program answers each line on stdin with one line on
-stdout. Clients POST a line to any copy.
+stdout. Clients POST a line to any copy. If the store has logins, they need one too, as with `curl -u`.
 
 The primary logs each line with its time, and the backups replay them. The program must be linked
 dynamically, and use no threads, timers, files or sockets. See docs/using/survive.md#cairn-pair.)",
@@ -190,6 +216,9 @@ dynamically, and use no threads, timers, files or sockets. See docs/using/surviv
          kStoreFlag}},
        {"pair",
         {{"listen-urls", "URLS", "where clients and other copies connect", "http://127.0.0.1:7000"},
+         {"listen-cert", "FILE",
+          "the certificate for an https:// URL; the other copies check it with --cacert"},
+         {"listen-key", "FILE", "the private key of that certificate"},
          {"advertise-url", "URL",
           "where the other copies reach this one; default: the first of --listen-urls, with this "
           "machine's name for 0.0.0.0"},
