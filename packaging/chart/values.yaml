@@ -2,11 +2,17 @@
 image: ""
 imagePullSecrets: []
 
+# Whether the chart closes the cluster, so that each client needs a login: docs/operating/containers.md#logins.
+# Without a value, a new cluster is closed, and an existing one stays as it is.
+closed: null
+# A Secret with the password of root, as root.password. Without it, the chart makes the Secret RELEASE-root.
+rootSecret: ""
+
 # Change it with `helm upgrade`, and not with `kubectl scale`: docs/operating/containers.md#the-number-of-members.
 members: 3
 # When you lower `members`, a Job first takes those members out of the cluster.
 shrink:
-  # In a closed cluster: a Secret with the password of root, as root.password.
+  # In a cluster that `apply.file` or you have closed: a Secret with the password of root, as root.password.
   passwordSecret: ""
   # Further flags of its commands, such as a client's certificate.
   flags: []

@@ -46,7 +46,7 @@ def under_load(release, may_fail):
 
 class Scenarios:
     """They run in this order, and each also runs alone. Most share one release."""
-    NAMES = ("upgrade", "roll", "restart", "lose-one", "resize", "lose-two", "restore")
+    NAMES = ("default", "upgrade", "roll", "restart", "lose-one", "resize", "lose-two", "restore")
 
     def __init__(self, kubernetes, package, previous):
         self.kubernetes, self.package, self.previous, self.latest = kubernetes, package, previous, None
@@ -65,6 +65,15 @@ class Scenarios:
         release.make_load()
         return release
 
+    def default(self):
+        """Without further values, the cluster is closed, and keeps its password."""
+        release = self.release(Release, "default-values")
+        release.install(image=NEW)
+        login = release.check_closed()
+        release.upgrade(stopDelaySeconds=0)
+        assert release.check_closed() == login
+        release.remove()
+
     def upgrade(self):
         """From 0.4.0: first the chart with all values unchanged, and then the image."""
         release = self.release(Release, "old")
@@ -78,6 +87,9 @@ class Scenarios:
         with under_load(release, may_fail=True):
             release.upgrade(image=NEW)
         self.lose_one(release)
+        # The clients have had no login so far.
+        release.upgrade(closed=True)
+        release.check_closed()
         release.remove()
 
     def roll(self):
@@ -267,7 +279,7 @@ def main():
         kubernetes = Kubernetes(folder, node)
         with step("starting Kubernetes"):
             kubernetes.start(package / "cairn", archive)
-            kubernetes.helm("lint", "--strict", f"--set=image={NEW}", CHART)
+            kubernetes.helm("lint", "--strict", f"--set=image={NEW},rootSecret=root", CHART)
         scenarios = Scenarios(kubernetes, package, options.previous)
         try:
             for name in filter(chosen.__contains__, Scenarios.NAMES):

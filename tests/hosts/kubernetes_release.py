@@ -2,6 +2,8 @@
 
 import json
 import secrets
+import unittest
+from base64 import b64decode
 
 import base
 import holder
@@ -18,7 +20,7 @@ keys: {load: {secret-file: /secrets/load.secret, user: root, jobs: true}}
 
 
 class Release:
-    """Without TLS and users. Its values are all known to the chart of 0.4.0."""
+    """Without TLS. Its values are all known to the chart of 0.4.0."""
 
     def __init__(self, kubernetes, namespace):
         self.kubernetes, self.namespace, self.members = kubernetes, namespace, 3
@@ -70,6 +72,15 @@ class Release:
     def wait_healthy(self):
         self.kubectl("rollout", "status", "statefulset/cairn", "--timeout=10m")
         load.until(lambda: self.cairn("status"), "the cluster is healthy")
+
+    def check_closed(self):
+        """Returns the login that the chart has drawn."""
+        self.wait_healthy()
+        login = ("root", b64decode(self.get("secret", "cairn-root")["data"]["root.password"]).decode())
+        load.until(lambda: load.Keys(self.dial, login).write(0), "root can write")
+        with unittest.TestCase().assertRaisesRegex(load.Refused, "user name is empty"):
+            load.Keys(self.dial).read(0)
+        return login
 
     def lose_volumes(self, *pods):
         self.kubernetes.add_volumes(2 * len(pods))

@@ -106,6 +106,44 @@ command:
 {{- end }}
 {{- end }}
 
+{{/* The stored password of root, in base64, if the chart has drawn one. */}}
+{{- define "cairn.drawnPassword" -}}
+{{- lookup "v1" "Secret" .Release.Namespace (print .Release.Name "-root") | dig "data" "root.password" "" }}
+{{- end }}
+
+{{/* Not empty if apply.file closes the cluster, with a password of its own. */}}
+{{- define "cairn.fileCloses" -}}
+{{- $file := (.Values.apply | default dict).file | default dict }}
+{{- if kindIs "string" $file }}{{ $file = fromYaml $file }}{{ end }}
+{{- if and (kindIs "map" $file) (hasKey $file "closed") }}true{{ end }}
+{{- end }}
+
+{{/*
+The name of the Secret with root's password, if the chart closes the cluster.
+
+Only a new cluster is closed unasked, because the clients of an existing one may have no logins. Without a look at
+Kubernetes, as under `helm template`, the two cannot be told apart, and each run would draw another password.
+*/}}
+{{- define "cairn.rootSecret" -}}
+{{- $own := print .Release.Name "-root" }}
+{{- $closed := .Values.closed }}
+{{- if not (or (kindIs "bool" $closed) (kindIs "invalid" $closed)) }}{{ fail "closed is true, false or null" }}{{ end }}
+{{- if or (include "cairn.fileCloses" .) (and (kindIs "bool" $closed) (not $closed)) }}
+{{- else if .Values.rootSecret }}
+{{- .Values.rootSecret }}
+{{- else if include "cairn.drawnPassword" . }}
+{{- $own }}
+{{- else if not (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
+{{- fail "Helm cannot look at Kubernetes here, so it cannot keep a password for root. To close the cluster, make a Secret with root.password, and name it in rootSecret. For a cluster that shall stay open, set closed=false" }}
+{{- else }}
+{{- $exists := or .Release.IsUpgrade (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" .Release.Name)) }}
+{{- if and (not $exists) (.Values.restore | default dict).repository }}
+{{- fail "a restored cluster has the users of its backup. Name a Secret with the saved cluster's root.password in rootSecret. For a cluster that shall stay open, set closed=false" }}
+{{- end }}
+{{- if or $closed (not $exists) }}{{ $own }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* Takes the chart's root and the number of a member. Gives the names of its claims, with spaces between them. */}}
 {{- define "cairn.claimsOf" -}}
 {{- $pod := printf "%s-%d" (first .).Release.Name (last .) -}}

@@ -7,6 +7,7 @@
 {{- $backup := .Values.backup | default dict }}
 {{- $restore := .Values.restore | default dict }}
 {{- $stopDelay := hasKey .Values "stopDelaySeconds" | ternary .Values.stopDelaySeconds 10 | int }}
+{{- $rootSecret := include "cairn.rootSecret" . }}
 {{- $cluster := list }}
 {{- range until (int .Values.members) }}
 {{- $pod := printf "%s-%d" $.Release.Name . }}
@@ -54,7 +55,7 @@ spec:
     spec:
       terminationGracePeriodSeconds: {{ add $stopDelay 30 }}
       {{- include "cairn.pod" . | nindent 6 }}
-        {{- range $name, $secret := dict "tls" .Values.tlsSecret "master-key" .Values.masterKeySecret "backup-key" $backup.keySecret "restore-key" (and $restore.repository $restore.keySecret) }}
+        {{- range $name, $secret := dict "tls" .Values.tlsSecret "root-password" $rootSecret "master-key" .Values.masterKeySecret "backup-key" $backup.keySecret "restore-key" (and $restore.repository $restore.keySecret) }}
         {{- if $secret }}
         - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
         {{- end }}
@@ -114,6 +115,11 @@ spec:
           resources: {{ toJson .Values.resources }}
           {{- include "cairn.security" . | nindent 10 }}
           env: {{- include "cairn.env" . | nindent 12 }}
+            {{- with $rootSecret }}
+            # Whoever may run commands here can read all data anyway.
+            - {name: ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: root.password}}}
+            - {name: ETCDCTL_USER, value: "root:$(ROOT_PASSWORD)"}
+            {{- end }}
             {{- include "cairn.more" .Values.extraEnv | indent 12 }}
           envFrom:
             - configMapRef: {name: {{ .Release.Name }}-members}
@@ -205,28 +211,31 @@ spec:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
-        {{- if $apply.file }}
+        {{- if or $apply.file $rootSecret }}
         # It needs a majority of running members. So it cannot be an init container or a postStart hook, which would
         # hold those up, and it dials its pod by a name that DNS has before the pod is ready.
         - name: apply
           image: {{ quote .Values.image }}
           resources: {{ $apply.resources | default dict | toJson }}
-          {{- include "cairn.container" . | nindent 10 }}
+          {{- include "cairn.security" . | nindent 10 }}
+          env: {{- include "cairn.env" . | nindent 12 }}
+            {{- if $rootSecret }}
+            - {name: ROOT_PASSWORD_FILE, value: /root-password/root.password}
+            {{- end }}
+            {{- if $apply.file }}
+            - {name: APPLY_FILE, value: /apply/apply.yml}
+            {{- end }}
+          volumeMounts: {{- include "cairn.mounts" . | nindent 12 }}
+            {{- if $rootSecret }}
+            - {name: root-password, mountPath: /root-password, readOnly: true}
+            {{- end }}
+            {{- if $apply.file }}
             - {name: apply, mountPath: /apply, readOnly: true}
             {{- if $apply.secret }}
             - {name: secrets, mountPath: /secrets, readOnly: true}
             {{- end }}
-          command:
-            - sh
-            - -c
-            - |
-              trap 'exit 0' TERM
-              cairn apply /apply/apply.yml --wait=1h "$@" &
-              wait $! || exit
-              touch /tmp/applied
-              sleep infinity &
-              wait
-            - apply
+            {{- end }}
+          {{- include "cairn.script" (list . "sh" "apply") | nindent 10 }}
           args: {{ $apply.flags | default list | toJson }}
           terminationMessagePolicy: FallbackToLogsOnError
           readinessProbe:

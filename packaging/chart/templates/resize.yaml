@@ -13,6 +13,9 @@
 {{- if and (eq $members 1) (int .Values.disks.count) }}
 {{- fail "a cluster with disks cannot shrink to one member: see docs/operating/containers.md#the-number-of-members" }}
 {{- end }}
+{{- /* A Secret that this upgrade makes comes after the Job, and the cluster is still open. */}}
+{{- $hasSecret := or .Values.rootSecret (include "cairn.drawnPassword" .) }}
+{{- $passwordSecret := $shrink.passwordSecret | default (and $hasSecret (include "cairn.rootSecret" .)) }}
 {{- $endpoints := list }}
 {{- range until $members }}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "cairn.scheme" $) $.Release.Name . (include "cairn.domain" $)) }}
@@ -39,7 +42,7 @@ spec:
         {{- with .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}}
         {{- end }}
-        {{- with $shrink.passwordSecret }}
+        {{- with $passwordSecret }}
         - {name: password, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
         {{- include "cairn.more" .Values.extraVolumes | indent 8 }}
@@ -54,7 +57,7 @@ spec:
             {{- include "cairn.more" .Values.extraEnv | indent 12 }}
           envFrom: {{ .Values.extraEnvFrom | default list | toJson }}
           volumeMounts: {{- include "cairn.mounts" . | nindent 12 }}
-            {{- if $shrink.passwordSecret }}
+            {{- if $passwordSecret }}
             - {name: password, mountPath: /password, readOnly: true}
             {{- end }}
             {{- include "cairn.more" .Values.extraVolumeMounts | indent 12 }}
@@ -64,7 +67,7 @@ spec:
             {{- if .Values.tlsSecret }}
             - --cacert=/tls/ca.crt
             {{- end }}
-            {{- if $shrink.passwordSecret }}
+            {{- if $passwordSecret }}
             - --user=root
             - --password-file=/password/root.password
             {{- end }}
