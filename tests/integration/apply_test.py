@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import shlex
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -15,7 +16,7 @@ import needs
 
 needs.program("curl", "curl")
 
-from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, ROOT, Cluster, Process, free_ports, run_cairn, wait_for
 from s3_client import Client, Key
 from s3_cluster import STEADY_MS, S3Cluster
 from s3_manual import example
@@ -130,6 +131,27 @@ class Apply(unittest.TestCase):
             self.assertEqual(answer.status, 403)
 
 
+class Chart(unittest.TestCase):
+    def test_each_pod_closes_the_cluster_before_it_is_ready(self):
+        cluster = self.enterContext(Cluster(size=1, production=False))
+        folder, endpoints = cluster.folder, f"--endpoints={cluster.members[0].client}"
+        (folder / "root.password").write_text("hush-root")
+        (folder / "apply.yml").write_text("roles: [readers]")
+        for name, more in (("first", {}), ("later", {"APPLY_FILE": str(folder / "apply.yml")})):
+            (folder / name).mkdir()
+            pod = subprocess.Popen(
+                ["sh", "-e", ROOT / "packaging/chart/scripts/apply.sh", endpoints], start_new_session=True,
+                env={"PATH": f"{BINARY.parent}:{os.environ['PATH']}", "TMPDIR": str(folder / name),
+                     "ROOT_PASSWORD_FILE": str(folder / "root.password"), **more}, stdout=subprocess.DEVNULL)
+            self.addCleanup(pod.wait)
+            self.addCleanup(os.killpg, pod.pid, signal.SIGTERM)
+            wait_for(lambda: (folder / name / "applied").exists() or pod.poll() is not None, "the pod is ready")
+            self.assertIsNone(pod.poll())
+            self.assertNotEqual(run_cairn("user", "ls", endpoints).returncode, 0)
+        listed = run_cairn("user", "ls", endpoints, environment={"ETCDCTL_USER": "root:hush-root"})
+        self.assertIn("readers", listed.stdout, listed.stderr)
+
+
 class Standalone(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -184,25 +206,74 @@ class Standalone(unittest.TestCase):
         self.assertFalse(self.passes(f"{script} | sh -s ready local"))
         self.assertNotRegex(self.server.log_text(), "hush|change-this")
 
-    def test_the_well_known_key_stays_away_from_declared_keys_and_from_data(self):
-        file = self.folder / "file.yml"
-        file.write_text("buckets: [box]\nkeys: {web: {secret-env: OTHER}}")
+    def test_the_well_known_key_stays_away_from_other_keys_and_from_data(self):
+        def run(*words):
+            done = run_cairn(*words, f"--endpoints=unix://{self.folder}/cairn-{self.ports[0]}/client")
+            self.assertEqual(done.returncode, 0, done.stderr)
+
+        def expect(status):
+            self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, status)
+        file, known = self.folder / "file.yml", dict.fromkeys(("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"), "minioadmin")
+        file.write_text("buckets: [box]")
         self.server = Process("standalone", [str(BINARY), *self.words, f"--apply={file}"], self.folder / "log")
         self.addCleanup(self.server.kill)
-        self.start(ETCD_LISTEN_CLIENT_URLS=f"unix://{self.folder}/more", **SECRETS)
+        self.start(ETCD_LISTEN_CLIENT_URLS=f"unix://{self.folder}/more")
         self.assertNotIn("is ignored", self.server.log_text())
-        self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, 403)
+        expect(200)
+        run("key", "create", "web")
+        expect(403)
+        # It stays while the variables ask for it. Release 0.5.0 gave the default key this name too.
+        self.start(**known)
+        run("key", "create", "other")
+        expect(200)
+        self.start()
+        expect(403)
+
+        run("key", "rm", "web")
+        run("key", "rm", "other")
+        self.start()
+        expect(200)
+        file.write_text("keys: {web: {secret-env: OTHER}}")
+        self.start(**SECRETS)
+        expect(403)
+
+        run("key", "rm", "web")
         file.write_text("buckets: [box]")
-        for removed, status in (("web", 200), ("minio-root", 403)):
-            done = run_cairn("key", "rm", removed, f"--endpoints=unix://{self.folder}/cairn-{self.ports[0]}/client")
-            self.assertEqual(done.returncode, 0, done.stderr)
-            self.start()
-            self.assertEqual(self.client("minioadmin", "minioadmin").put("box/k").status, status)
+        self.start()
+        self.client("minioadmin", "minioadmin").put("box/k").ok()
+        (self.folder / "secret").write_text("hush-first\n")
+        self.start(ETCD_S3_INITIAL_KEY="first", ETCD_S3_INITIAL_SECRET_FILE=str(self.folder / "secret"))
+        wait_for(lambda: self.client("first", "hush-first").get("box/k").status == 200, "the initial key works")
+        expect(403)
+        run("key", "rm", "first")
+        self.start()
+        expect(403)
+
+    def test_dockers_secrets_are_the_root_key(self):
+        private = ["unshare", "--map-root-user", "--mount", "sh", "-ec",
+                   'mount -t tmpfs run /run; ln -s "$0" /run/secrets; exec "$@"', str(self.folder / "secrets")]
+        if subprocess.run([*private, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("this user may not make a mount namespace")
+        self.server = Process("standalone", [*private, str(BINARY), *self.words], self.folder / "log")
+        self.addCleanup(self.server.kill)
+        # Some tools copy these from MinIO's image. They name files that need not exist.
+        self.start(MINIO_ROOT_USER="minioadmin", MINIO_ROOT_PASSWORD="minioadmin", MINIO_ROOT_USER_FILE="access_key",
+                   MINIO_SECRET_KEY_FILE="secret_key", MINIO_KMS_SECRET_KEY_FILE="kms_master_key",
+                   MINIO_CONFIG_ENV_FILE="config.env")
+        self.client("minioadmin", "minioadmin").put("box").ok()
+        (self.folder / "secrets").mkdir()
+        (self.folder / "secrets/access_key").write_text("operator\n")
+        (self.folder / "secrets/secret_key").write_text("hush-docker\n")
+        self.start()
+        self.client("operator", "hush-docker").get("box").ok()
+        self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, 403)
 
     def test_a_refused_start_writes_nothing(self):
         (self.folder / "data/.minio.sys").mkdir(parents=True)
         for status, words, variables in ((1, "import-s3", {}), (2, "set both", {"MINIO_ROOT_USER": "abc"}),
                                          (2, "download", {"MINIO_DEFAULT_BUCKETS": "abc:open"}),
+                                         (2, "does not exist", {"MINIO_ROOT_USER_FILE": "access_key"}),
+                                         (2, "closed", {"ETCD_LISTEN_CLIENT_URLS": "http://0.0.0.0:1"}),
                                          (2, "key rm", {"MINIO_API_ROOT_ACCESS": "off"}),
                                          (2, "encrypt", {"MINIO_KMS_SECRET_KEY": "a:b"})):
             done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})

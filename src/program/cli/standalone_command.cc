@@ -19,6 +19,7 @@
 #include "src/program/cli/apply_command.h"
 #include "src/program/declare/minio_variables.h"
 #include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
 
 namespace cairn::cli {
 namespace {
@@ -67,6 +68,7 @@ class Standalone {
         return s;
     }
     LimitDefaultKey();
+    if (Status s = CheckClientUrls(); !s.ok()) return s;
     if (Status s = ChoosePorts(); !s.ok()) return s;
     if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
     if (Status s = MakeSocketFolder(sockets_); !s.ok()) return client::Failed(s);
@@ -82,17 +84,41 @@ class Standalone {
     return call_.Has(flag) ? call_.Get(flag) : fallback;
   }
 
-  // An operator who declares keys or closes the cluster does not expect minioadmin to work too.
+  // Each start of a cluster that was closed by hand needs the variable.
+  bool IsClosed() const {
+    return settings_.declared.root || !call_.Variable("ETCDCTL_USER").empty();
+  }
+
+  // An operator who gives a key or a login in another way does not expect minioadmin to work too.
   void LimitDefaultKey() {
-    std::vector<declare::Key>& keys = settings_.declared.keys;
-    if (!keys.front().only_if_missing) return;
-    if (keys.size() > 1 || settings_.declared.root) {
-      keys.erase(keys.begin());
+    declare::Declaration& declared = settings_.declared;
+    if (declared.default_key != declare::DefaultKey::kAllowed) return;
+    if (!declared.keys.empty() || !declared.users.empty() || IsClosed() ||
+        !call_.Variable("ETCD_S3_INITIAL_KEY").empty()) {
+      declared.default_key = declare::DefaultKey::kForbidden;
     } else {
-      settings_.warnings.push_back(
-          keys.front().where +
-          " are not set, so the root key stays as it is; in a new folder, both are minioadmin");
+      settings_.warnings.emplace_back(
+          "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are not set, so the root key stays as it is; in "
+          "a new folder, both are minioadmin");
     }
+  }
+
+  // Whoever reaches an open client port can make access keys.
+  Status CheckClientUrls() const {
+    const bool needs_certificate =
+        !call_.Variable("ETCD_TRUSTED_CA_FILE").empty() &&
+        !config::ParseBool(call_.Variable("ETCD_CLIENT_CERT_OPTIONAL")).value_or(false);
+    const std::string urls = call_.Variable("ETCD_LISTEN_CLIENT_URLS");
+    for (const std::string_view text : SplitList(urls)) {
+      const auto url = membership::ParseUrl(text);
+      if (!url.ok()) return Invalid("ETCD_LISTEN_CLIENT_URLS: " + url.status().message());
+      const bool local = url->port.empty() || url->host == "localhost" || url->host == "::1" ||
+                         url->host == "127.0.0.1";
+      if (local || IsClosed() || (url->tls() && needs_certificate)) continue;
+      return Invalid("ETCD_LISTEN_CLIENT_URLS would let anybody make access keys at " + url->text +
+                     "; declare `closed` in the file of --apply, or listen on 127.0.0.1");
+    }
+    return OkStatus();
   }
 
   Status ChoosePorts() {
@@ -212,9 +238,9 @@ frontend::Command StandaloneCommand() {
       frontend::Task::kObjects,
       "serve S3 from one folder, in place of `minio server`",
       R"(Runs one member until SIGTERM or SIGINT. It reads MinIO's variables, such as MINIO_ROOT_USER,
-MINIO_ROOT_PASSWORD and MINIO_DEFAULT_BUCKETS. To other machines it opens only S3's ports, and only
-when the key and the buckets exist. It refuses a folder with MinIO's own data. See
-docs/operating/apply.md.)",
+MINIO_ROOT_PASSWORD and MINIO_DEFAULT_BUCKETS, and Docker's secrets access_key and secret_key. To other
+machines it opens only S3's ports, and only when the key and the buckets exist. It refuses a folder with
+MinIO's own data. See docs/operating/apply.md.)",
       {{"", "DIR", "", RunStandalone}},
       {{"",
         {{"address", "ADDRESS", "where to serve S3; default: :9000"},

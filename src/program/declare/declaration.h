@@ -33,8 +33,17 @@ struct Bucket : Named {
 
 struct Key : Named {
   catalogpb::AccessKey key;
-  bool only_if_missing = false;
 };
+
+// MinIO's well-known key. A store gets it only while it has neither keys nor objects, and loses it
+// with its first other key.
+enum class DefaultKey : uint8_t {
+  kUnmentioned,  // as in a file
+  kAllowed,
+  kForbidden,  // the operator has given a login that the store does not show yet
+};
+// The key with the values of MinIO's root variables.
+inline constexpr char kRootKeyName[] = "minio-root";
 
 struct Webhook : Named {
   catalogpb::Webhook webhook;
@@ -72,6 +81,7 @@ struct Declaration {
   std::vector<Webhook> webhooks;
   std::vector<Bucket> buckets;
   std::vector<Key> keys;
+  DefaultKey default_key = DefaultKey::kUnmentioned;
 };
 
 struct Sources {

@@ -32,6 +32,7 @@ class VariableReader {
   }
 
   Result<MinioSettings> Read() {
+    if (Status s = CheckUsualFiles(); !s.ok()) return s;
     if (Status s = ReadRootKey(); !s.ok()) return s;
     if (Status s = ReadBuckets(); !s.ok()) return s;
     const std::vector<std::string> names(unused_.begin(), unused_.end());
@@ -79,35 +80,75 @@ class VariableReader {
     if (!value.empty()) settings_.flags.push_back("--" + name + "=" + value);
   }
 
-  // A file comes before its variable, and a bare name is one of Docker's secrets.
-  Result<std::string> Secret(std::initializer_list<std::string> names) {
-    for (const std::string& name : names) {
-      const std::string path = First({name + "_FILE"});
-      std::string plain = First({name});
-      if (path.empty() && plain.empty()) continue;
-      if (path.empty()) return plain;
-      const Result<std::string> secret =
-          sources_.SecretIn(path.find('/') == path.npos ? "/run/secrets/" + path : path);
-      if (!secret.ok()) return Invalid(name + "_FILE: " + secret.status().message());
-      return std::string(Trim(*secret));
+  static std::string PathOfSecret(const std::string& name) {
+    return name.find('/') == name.npos ? "/run/secrets/" + name : name;
+  }
+
+  // A file that cannot be read counts, so that it causes an error.
+  bool Exists(const std::string& path) const {
+    return sources_.file(path).status().code() != StatusCode::kNotFound;
+  }
+
+  // A file comes before the variables, and a bare name is one of Docker's secrets. MinIO's image
+  // names the secret `usual` itself. Some tools copy that into a container's settings, so this
+  // file may be missing even if a variable names it.
+  Result<std::string> Secret(const std::string& name, const std::string& older_name,
+                             const std::string& usual) {
+    const std::string plain = First({name, older_name});
+    const std::vector<std::string> variables = {name + "_FILE", older_name + "_FILE"};
+    const bool named = !First({variables[0], variables[1]}).empty();
+    for (const std::string& variable : variables) {
+      const std::string file = First({variable}, usual);
+      if (file == usual && !Exists(PathOfSecret(usual))) continue;
+      const Result<std::string> secret = sources_.SecretIn(PathOfSecret(file));
+      if (secret.ok()) return std::string(Trim(*secret));
+      return Invalid((file == usual ? PathOfSecret(usual) : variable) + ": " +
+                     secret.status().message());
     }
-    return std::string();
+    if (!named || !plain.empty()) return plain;
+    return Invalid(PathOfSecret(usual) + ": the file does not exist; add that secret, or set " +
+                   name);
+  }
+
+  // MinIO's image also reads two more files without being told to. Ignoring them would take a
+  // protection away: the second may have the root key.
+  Status CheckUsualFiles() {
+    const std::string kms = "kms_master_key", variables = "config.env";
+    for (const auto& [name, usual] : {std::pair("MINIO_KMS_SECRET_KEY_FILE", kms),
+                                      std::pair("MINIO_CONFIG_ENV_FILE", variables)}) {
+      if (sources_.variable(name) == usual) unused_.erase(name);
+    }
+    if (Exists(PathOfSecret(kms)))
+      return Invalid(
+          PathOfSecret(kms) +
+          " would encrypt nothing; remove it, and set ETCD_MASTER_KEY_FILE in its place");
+    const Result<std::string> text = sources_.file(variables);
+    if (text.ok() ? text->find("MINIO_") != text->npos : Exists(variables))
+      return Invalid(variables +
+                     " is not read; take that file out of the working directory, and give it to "
+                     "the container as its env_file");
+    return OkStatus();
   }
 
   Status ReadRootKey() {
-    const Result<std::string> id = Secret({"MINIO_ROOT_USER", "MINIO_ACCESS_KEY"});
+    const Result<std::string> id = Secret("MINIO_ROOT_USER", "MINIO_ACCESS_KEY", "access_key");
     if (!id.ok()) return id.status();
-    const Result<std::string> secret = Secret({"MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"});
+    const Result<std::string> secret =
+        Secret("MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY", "secret_key");
     if (!secret.ok()) return secret.status();
+    if (id->empty() && secret->empty()) {
+      settings_.declared.default_key = DefaultKey::kAllowed;
+      return OkStatus();
+    }
     Key& root = settings_.declared.keys.emplace_back();
-    root.name = "minio-root";
+    root.name = kRootKeyName;
     root.where = "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD";
-    if (id->empty() != secret->empty()) return Invalid(root.where + " go together; set both");
-    // A start that has lost its variables must not open the data to a well-known password.
-    root.only_if_missing = id->empty();
+    if (id->empty() || secret->empty())
+      return Invalid(root.where +
+                     " go together, as do the secrets access_key and secret_key; set both");
     root.key.set_name(root.name);
-    root.key.set_id(id->empty() ? "minioadmin" : *id);
-    root.key.set_secret(secret->empty() ? "minioadmin" : *secret);
+    root.key.set_id(*id);
+    root.key.set_secret(*secret);
     root.key.set_account("default");
     root.key.set_chosen(true);
     const Status checked = config::CheckChosenKey(root.key.id(), root.key.secret());

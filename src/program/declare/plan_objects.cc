@@ -10,6 +10,7 @@
 #include "src/program/declare/plan.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
+#include "src/services/s3/wiring/key_command.h"
 #include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
@@ -31,6 +32,18 @@ bool IsAnonymousPolicy(const std::string& text, const std::string& bucket) {
   return std::ranges::any_of(
       Split("none download upload public", ' '),
       [&](std::string_view access) { return AnonymousPolicy(access, bucket)->text() == text; });
+}
+
+Key TheDefaultKey() {
+  Key made;
+  made.name = s3::kDefaultKeyName;
+  made.where = "the default key";
+  made.key.set_name(made.name);
+  made.key.set_id(s3::kDefaultKeyIdAndSecret);
+  made.key.set_secret(s3::kDefaultKeyIdAndSecret);
+  made.key.set_account("default");
+  made.key.set_chosen(true);
+  return made;
 }
 
 template <class Thing>
@@ -133,19 +146,14 @@ class ObjectsPlanner {
     return OkStatus();
   }
 
-  Status PlanKeys(const std::vector<Key>& keys) {
+  Status PlanKeys(const Declaration& all) {
     catalogpb::Read read;
     read.set_list_access_keys(true);
-    const auto listed = Read(read);
+    auto listed = Read(read);
     if (!listed.ok()) return listed.status();
+    if (Status s = PlanDefaultKey(all, &*listed); !s.ok()) return s;
     auto count = static_cast<size_t>(listed->access_keys_size());
-    for (const Key& wanted : keys) {
-      if (wanted.only_if_missing) {
-        // A well-known key must not come back after the operator has removed it.
-        const Result<bool> used = HasObjects();
-        if (!used.ok()) return used.status();
-        if (*used || !listed->access_keys().empty()) continue;
-      }
+    for (const Key& wanted : all.keys) {
       const catalogpb::AccessKey* present = nullptr;
       for (const catalogpb::AccessKey& key : listed->access_keys()) {
         if (Collide(key, wanted.key))
@@ -172,6 +180,43 @@ class ObjectsPlanner {
     return std::ranges::any_of(listed->buckets(), [](const catalogpb::Bucket& bucket) {
       return bucket.objects() > 0 || bucket.versions() > 0;
     });
+  }
+
+  // Whether a key with this id and this secret exists.
+  Result<bool> Works(const catalogpb::AccessKey& key) {
+    catalogpb::Read read;
+    read.set_get_access_key(true);
+    read.mutable_caller()->set_access_key(key.id());
+    read.mutable_caller()->set_key_serial(objects::SerialOfSecret(key.secret()));
+    const auto proof = Read(read);
+    if (!proof.ok()) return proof.status();
+    return proof->outcome() == catalogpb::OK;
+  }
+
+  // If the plan removes the key, it is taken out of `listed`.
+  Status PlanDefaultKey(const Declaration& all, catalogpb::ReadReply* listed) {
+    const Key known = TheDefaultKey();
+    auto& keys = *listed->mutable_access_keys();
+    const bool allowed = all.default_key == DefaultKey::kAllowed && all.keys.empty();
+    if (allowed && keys.empty()) {
+      // It must not come back after the operator has removed it.
+      const Result<bool> used = HasObjects();
+      return !used.ok() || *used ? used.status() : PlanKey(known, nullptr);
+    }
+    // Earlier starts may have had it as their root key, and release 0.5.0 always did.
+    const bool lacks_root_key = all.default_key != DefaultKey::kUnmentioned;
+    const auto found = std::ranges::find_if(keys, [&](const catalogpb::AccessKey& key) {
+      return key.id() == known.key.id() &&
+             (key.name() == known.name || (lacks_root_key && key.name() == kRootKeyName));
+    });
+    if (found == keys.end() || (allowed && keys.size() == 1)) return OkStatus();
+    const Result<bool> guessable = Works(known.key);
+    if (!guessable.ok() || !*guessable) return guessable.status();
+    catalogpb::Write write;
+    write.set_remove_access_key(found->id());
+    Add(known, "remove the default key minioadmin, because there is another login", write);
+    keys.erase(found);
+    return OkStatus();
   }
 
   void Add(const Named& thing, std::string text, const catalogpb::Write& write) {
@@ -255,15 +300,9 @@ class ObjectsPlanner {
     const bool exists = present != nullptr;
     if (exists && !present->chosen() && present->id() != wanted.key.id())
       return Conflict(wanted, "a key of this name exists, with a random id; choose another name");
-    catalogpb::Read read;
-    read.set_get_access_key(true);
-    read.mutable_caller()->set_access_key(wanted.key.id());
-    read.mutable_caller()->set_key_serial(objects::SerialOfSecret(wanted.key.secret()));
-    const auto proof = Read(read);
-    if (!proof.ok()) return proof.status();
-    if (exists && proof->outcome() == catalogpb::OK &&
-        AreEqual(LimitsOf(*present), LimitsOf(wanted.key)))
-      return OkStatus();
+    const Result<bool> works = Works(wanted.key);
+    if (!works.ok()) return works.status();
+    if (exists && *works && AreEqual(LimitsOf(*present), LimitsOf(wanted.key))) return OkStatus();
     catalogpb::Write write;
     *write.mutable_fifth_key() = wanted.key;
     write.set_replaces_key(exists);
@@ -278,7 +317,8 @@ class ObjectsPlanner {
 }  // namespace
 
 Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
-  if (all.webhooks.empty() && all.buckets.empty() && all.keys.empty()) return OkStatus();
+  const bool has_keys = !all.keys.empty() || all.default_key != DefaultKey::kUnmentioned;
+  if (all.webhooks.empty() && all.buckets.empty() && !has_keys) return OkStatus();
   ObjectsPlanner planner(cluster, plan);
   if (Status s = planner.CheckRoomForBuckets(all.buckets); !s.ok()) return s;
   if (Status s = planner.CheckFormatVersion(); !s.ok()) return s;
@@ -287,7 +327,7 @@ Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* 
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
   }
   // Keys come last, so a client whose key works also finds its buckets.
-  return all.keys.empty() ? OkStatus() : planner.PlanKeys(all.keys);
+  return has_keys ? planner.PlanKeys(all) : OkStatus();
 }
 
 }  // namespace cairn::declare
