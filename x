@@ -771,7 +771,7 @@ lint_quickly() {
   say "lint: scripts"
   shellcheck -s sh x .ci/run packaging/*mounts packaging/cairn-generator packaging/*mount.*cairn \
     packaging/debian/*.post* packaging/debian/*.pre*
-  shellcheck -s sh packaging/chart/scripts/s*.sh
+  shellcheck -s sh packaging/chart/scripts/s*.sh packaging/chart/scripts/apply.sh
   shellcheck -s bash packaging/chart/scripts/restore.sh
   say "lint: Python"
   git ls-files --cached --others --exclude-standard -- '*.py' | xargs flake8
