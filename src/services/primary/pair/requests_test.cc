@@ -10,8 +10,10 @@ namespace {
 class RequestsTest : public ::testing::Test {
  protected:
   void Add(std::string key, bool passed_on = false) {
-    requests_.Add({std::move(key), "line", passed_on,
-                   [this](const Reply& reply) { outcomes_.push_back(reply.outcome); }});
+    requests_.Add({.key = std::move(key),
+                   .input = "line",
+                   .passed_on = passed_on,
+                   .done = [this](const Reply& reply) { outcomes_.push_back(reply.outcome); }});
   }
 
   env::sim::World world_{1};
