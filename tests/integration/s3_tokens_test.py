@@ -67,7 +67,9 @@ class Tokens(unittest.TestCase):
 
     def test_gateways_serve_objects_and_jobs_until_their_tokens_end(self):
         with Fleet(size=1, workers=2, slots=1) as cluster:
-            first, second = cluster.add_gateway("g1", with_disk=True), cluster.add_gateway("g2", with_disk=False)
+            first = cluster.add_gateway("g1", with_disk=True)
+            cluster.must("node", "replace-secret")  # so the tokens are of two secrets
+            second = cluster.add_gateway("g2", with_disk=False)
             clients = [cluster.client(first), cluster.client(second), cluster.client()]
             clients[0].put("bucket").ok()
             objects = {}
@@ -104,6 +106,9 @@ class Tokens(unittest.TestCase):
             self.refused("belongs to a data node", "worker", old[0], f"--scratch={folder / 'w'}", "--isolation=none")
             self.assertIn("cairn node revoke d1", cluster.must("node", "rm", "d1", status=1))
 
+            self.assertIn("these tokens: d1 1.", cluster.must("node", "replace-secret"))
+            self.assertRegex(cluster.must("node", "tokens"), r"d1 +1 .* earlier-secret")
+            self.assertTrue(ping(node.token, 1))
             node.token = folder / "next"
             cluster.must("node", "add", "d1", f"--token={node.token}")
             self.assertEqual(cluster.tokens(), [("d1", "data-node"), ("d1", "unused")])
@@ -114,6 +119,7 @@ class Tokens(unittest.TestCase):
             node.kill()
             node.start()
             cluster.wait_disk(node.disks[0], lambda disk: disk["state"] == "ok", "is back")
+            self.assertNotIn("earlier", cluster.must("node", "tokens"))
 
 
 if __name__ == "__main__":

@@ -192,10 +192,12 @@ void Channel::Trust() {
 Status Channel::CheckPeer() {
   if (proved_.cluster != port_.key.cluster || proved_.store != port_.key.store)
     return OtherKey(peer());
-  if (std::exchange(checked_roster_, RosterVersion(port_)) == RosterVersion(port_) ||
-      Identify(port_, peer_id_, &who_))
+  if (std::exchange(checked_roster_, RosterVersion(port_)) == RosterVersion(port_))
     return OkStatus();
-  return TokenHasEnded(peer());
+  // Whoever has stolen the earlier secret may be at the other end. A member just connects again.
+  if (peer_id_ == kMemberId && proved_.secret != SecretWith(port_, kMemberId))
+    return {StatusCode::kUnavailable, "the members have replaced their secret"};
+  return Identify(port_, peer_id_, &who_) ? OkStatus() : TokenHasEnded(peer());
 }
 
 // A node that is called could pass the handshake on to a third, even with TLS. Without signatures, it

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/objects/chain/frames.h"
+#include "src/objects/chain/members_secret.h"
 #include "src/store/auth/login/digest.h"
 
 namespace cairn::objects {
@@ -16,7 +17,8 @@ namespace {
 std::string PairSecret(std::string_view members_secret, ClusterId cluster, uint64_t a, uint64_t b) {
   const std::string text =
       "cairn pair" + EncodeFields(cluster.value, std::min(a, b), std::max(a, b));
-  return std::string(auth::View(auth::HmacSha256(members_secret, text)));
+  return std::string(
+      auth::View(auth::HmacSha256(SecretOfId(members_secret, std::min(a, b)).secret, text)));
 }
 
 // A second call undoes it. Each mask only ever covers the same secret.

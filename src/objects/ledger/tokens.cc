@@ -11,6 +11,9 @@ constexpr std::string_view kTokensRecord = "ledger/tokens";
 // They are one record, and each node gets all of them.
 constexpr int kMaxTokens = 2048;
 
+// A TokenChange asks for a new secret by giving one after 8 bytes of room for its first id.
+constexpr size_t kLaterSecretBytes = 40;
+
 }  // namespace
 
 pb::Tokens ReadTokens(const mvcc::Store& store) {
@@ -22,7 +25,14 @@ pb::Tokens ReadTokens(const mvcc::Store& store) {
 Status ChangeTokens(const mvcc::Store& store, LedgerTxn& txn, const pb::TokenChange& change,
                     pb::LedgerReply* reply) {
   pb::Tokens all = ReadTokens(store);
-  if (all.members_secret().empty()) all.set_members_secret(change.members_secret());
+  if (change.members_secret().size() == kLaterSecretBytes) {
+    if (all.members_secret().empty()) return command::Malformed();
+    const uint64_t first_id = all.last_id() + 1;
+    *all.mutable_members_secret() +=
+        codec::Encode(codec::Fixed(first_id)) + change.members_secret().substr(sizeof first_id);
+  } else if (all.members_secret().empty()) {
+    all.set_members_secret(change.members_secret());
+  }
   if (all.members_secret().empty() || !pb::TokenRecord::Use_IsValid(change.add().use()) ||
       !pb::TokenRecord::Use_IsValid(change.bind().use())) {
     return command::Malformed();

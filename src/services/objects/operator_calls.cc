@@ -12,6 +12,7 @@
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/reads.h"
+#include "src/objects/chain/members_secret.h"
 #include "src/objects/check/checks.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/manager/figures.h"
@@ -25,6 +26,9 @@
 
 namespace cairn::objects {
 namespace {
+
+// See members_secret.h.
+constexpr version::Version kLaterSecrets = version::kSeventh;
 
 Result<catalogpb::WriteReply> OnlyReplyOf(const Result<std::string>& applied) {
   if (!applied.ok()) return applied.status();
@@ -319,7 +323,7 @@ OperatorCalls::Later<std::string> OperatorCalls::MakeToken(
 OperatorCalls::Later<pb::Tokens> OperatorCalls::ListTokens(
     member::StoreCopy& files, const frontend::Incoming<calls::kTokens>&) {
   pb::Tokens all = ReadTokens(files.store());
-  all.clear_members_secret();
+  all.set_members_secret(WithoutSecrets(all.members_secret()));
   for (pb::TokenRecord& token : *all.mutable_tokens()) {
     if (token.cluster() != cluster_.value) token.clear_cluster();
   }
@@ -350,7 +354,15 @@ OperatorCalls::Later<std::string> OperatorCalls::ChangeTokens(
     if (!old_will_do) co_return s;
     co_return FormatToken(token);
   }
-  change.mutable_members_secret()->resize(kPortSecretBytes);
+  const bool replaces = change.members_secret().size() == kLaterSecretBytes;
+  if (Status s = replaces ? files.versions().Check(kLaterSecrets) : OkStatus(); !s.ok())
+    co_return s;
+  if (replaces && !ReadTokens(files.store()).old_retired()) {
+    co_return Status(StatusCode::kFailedPrecondition,
+                     "the tokens of 0.3.0 would still open everything; first run `cairn node "
+                     "retire-old-tokens`");
+  }
+  change.mutable_members_secret()->resize(replaces ? kLaterSecretBytes : kPortSecretBytes);
   host_.executor().FillSecret(*change.mutable_members_secret());
   const env::Future<Result<std::string>> proposal;
   files.replica().Propose(EncodeCommand(command), call.deadline, proposal.Setter());

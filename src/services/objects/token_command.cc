@@ -10,6 +10,8 @@
 #include "src/base/invalid.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
+#include "src/objects/chain/members_secret.h"
+#include "src/objects/chain/roster.h"
 #include "src/objects/remote/token.h"
 #include "src/services/objects/disk_command.h"
 
@@ -35,6 +37,22 @@ std::string NoteOnOldTokens(const Tokens& all) {
   return all.old_retired() ? ""
                            : "Tokens of 0.3.0 still work, and each node has learnt their secret.\n"
                              "See docs/operating/tokens.md#tokens-of-030\n";
+}
+
+bool HasEarlierSecret(const Tokens& all, const TokenRecord& token) {
+  return token.cluster() != 0 && token.id() < SecretOfId(all.members_secret(), kMemberId).first_id;
+}
+
+std::string NoteOnEarlierSecret(const Tokens& all) {
+  std::vector<std::string> tokens;
+  for (const TokenRecord& token : all.tokens()) {
+    if (HasEarlierSecret(all, token))
+      tokens.push_back(token.name() + " " + std::to_string(token.id()));
+  }
+  if (tokens.empty()) return "";
+  return "Whoever has the earlier secret can still forge these tokens: " + Join(tokens, ", ") +
+         ".\nGive each node a new one, and then run `cairn node revoke NAME ID`.\n"
+         "See docs/operating/tokens.md#replacing-the-secret\n";
 }
 
 Printed EndTokens(RootClient& cluster, const Tokens& all, const std::string& name, uint64_t id) {
@@ -122,10 +140,12 @@ Printed ListTokens(RootClient& cluster, const Invocation& call) {
          {id, id},
          std::string(TokenRecord::Use_IsValid(token.use()) ? kTokenUses[token.use()] : "other"),
          absl::FormatTime("%F", absl::FromUnixMillis(token.created_ms()), absl::UTCTimeZone()),
-         std::string(token.cluster() != 0 ? "valid" : "outdated")});
+         std::string(token.cluster() == 0            ? "outdated"
+                     : HasEarlierSecret(*all, token) ? "earlier-secret"
+                                                     : "valid")});
   }
   return call.On("json") ? client::JsonList("tokens", tokens.objects())
-                         : tokens.Table() + NoteOnOldTokens(*all);
+                         : tokens.Table() + NoteOnOldTokens(*all) + NoteOnEarlierSecret(*all);
 }
 
 Printed RevokeTokens(RootClient& cluster, const Invocation& call) {
@@ -139,6 +159,21 @@ Printed RevokeTokens(RootClient& cluster, const Invocation& call) {
   }
   return Status(StatusCode::kNotFound, "there is no token " + Quoted(Join(call.operands, " ")) +
                                            "; see `cairn node tokens`");
+}
+
+Printed ReplaceSecret(RootClient& cluster, const Invocation& /*call*/) {
+  const Result<Tokens> before = AskForTokens(cluster);
+  if (!before.ok()) return before.status();
+  TokenChange change;
+  change.mutable_members_secret()->resize(kLaterSecretBytes);  // the member fills it
+  Printed replaced = cluster.Ask(calls::kChangeTokens, change);
+  if (!replaced.ok()) return replaced;
+  const Result<Tokens> all = AskForTokens(cluster);
+  if (!all.ok()) return all.status();
+  // A member of 0.5.0 ignores the wish.
+  if (all->members_secret().size() <= std::max(before->members_secret().size(), kPortSecretBytes))
+    return Status(StatusCode::kFailedPrecondition, "a member is too old; upgrade all members");
+  return "replaced the secret behind the node tokens\n" + NoteOnEarlierSecret(*all);
 }
 
 Printed RetireOldTokens(RootClient& cluster, const Invocation& call) {

@@ -9,6 +9,7 @@ Printed AddNode(RootClient& cluster, const Invocation& call);
 Printed RemoveNode(RootClient& cluster, const Invocation& call);
 Printed ListTokens(RootClient& cluster, const Invocation& call);
 Printed RevokeTokens(RootClient& cluster, const Invocation& call);
+Printed ReplaceSecret(RootClient& cluster, const Invocation& call);
 Printed RetireOldTokens(RootClient& cluster, const Invocation& call);
 
 }  // namespace cairn::objects

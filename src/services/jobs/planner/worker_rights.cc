@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/objects/chain/members_secret.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/services/jobs/records/calls.h"
@@ -154,7 +155,8 @@ void WorkerRights::OnQuery(Planner& planner, std::string_view bytes, QueryAnswer
   if (!codec::Decode(bytes.substr(1), query)) return answer(command::Malformed());
   if (std::ranges::count(tokens_.tokens(), query.token, &objects::pb::TokenRecord::id) == 0)
     return answer(NotItsTask());
-  const AttemptSigner signer{tokens_.members_secret(), query.token};
+  const AttemptSigner signer{
+      std::string(objects::SecretOfId(tokens_.members_secret(), query.token).secret), query.token};
   if (query.about == WorkerQuery::kQuery)
     return PassBeat(planner, signer, query, std::move(answer));
   answer(query.about == WorkerQuery::kCommand ? CheckOwnReport(planner.store(), signer, query)
