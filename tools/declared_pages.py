@@ -16,7 +16,8 @@ ZOO_CFG = ROOT / "src/services/zookeeper/config/zoo_cfg.cc"
 CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\w/]+)", (?:Permission::)?k(\w+), (\w+)')
 # Those of frontend/permissions.h: the level, and what the handler checks.
 DEPENDING = {"OwnerOrRoot": ("user", "for the caller itself, unless it is root"),
-             "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate")}
+             "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate"),
+             "WithSecretOfLeave": ("anybody", "with the secret that `cairn leave` has announced")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
 CONSOLE_CALL = re.compile(r'ConsoleCall \w+\{ ?"([^"]+)", "([^"]*)", [\w:]*Level::k(\w+), audit::Kind::k(\w+)')
 

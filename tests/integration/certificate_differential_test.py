@@ -324,13 +324,13 @@ class Differential(unittest.TestCase):
         contexts = [self.context(ssl.PROTOCOL_TLS_CLIENT, [one]) for one in shown]
         etcd = self.start("etcd", [trusted])
         self.assertEqual([self.lets_in(etcd.peer, one, TLS12) for one in contexts], [True, True, True, False])
-        for flags, says in ((["--peer-skip-client-san-verification=false"], "refused a certificate"),
-                            ([], "accepted a certificate that etcd would refuse")):
-            cairn = self.start("cairn", [trusted, *flags])
-            for one in contexts:  # the check follows the handshake, so only the log tells
+        # Unlike etcd, Cairn also refuses one that no member could serve with.
+        for refused, says in ((contexts[3], "elsewhere.*it is shown from"), (contexts[2], "it is a client's")):
+            cairn = self.start("cairn", [trusted])
+            for one in (*contexts[:2], refused):  # the check follows the handshake, so only the log tells
                 self.lets_in(cairn.peer, one, TLS12)
-            wait_for(lambda: says in cairn.log_text(), "the warning", explain=cairn.log_text)
-            self.assertRegex(cairn.log_text(), f"{says}.*elsewhere")
+            wait_for(lambda: "refused a certificate" in cairn.log_text(), "the warning", explain=cairn.log_text)
+            self.assertRegex(cairn.log_text(), f"refused a certificate.*{says}")
 
     def test_revocation_lists_in_der_and_pem(self):
         revoked = ISSUER.revoke(ISSUER.serial)

@@ -8,6 +8,7 @@ import glob
 import json
 import os
 import pathlib
+import pty
 import re
 import shutil
 import socket
@@ -181,8 +182,20 @@ class Machines(unittest.TestCase):
 
     def test_one_line_moves_a_machine_and_its_only_member_leaves_only_if_unused(self) -> None:
         m1 = self.m1
-        self.must(m1.set_up("init"))
+        beside = m1.root / "var/lib/cairn-disk1"  # its path begins like that of the member's folder
+        self.must(m1.set_up("init", f"--disk={beside}"))
         self.refused(m1.set_up("leave"), "give --yes")
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, b"n\n")
+        subprocess.run([BINARY, "leave", f"--prefix={m1.root}"], stdin=terminal, stderr=terminal, process_group=0,
+                       timeout=PATIENCE_S, check=False)
+        os.close(terminal)
+        asked = ""
+        with open(keyboard, "rb", buffering=0) as screen:
+            while "[y/N]" not in asked:
+                asked += screen.read(4096).decode()
+        for path in (beside, m1.root / "etc/cairn.yml"):
+            self.assertIn(str(path), asked)
         self.has_left(m1)
         self.assertIn("has nothing", self.must(m1.set_up("leave", "--yes")))
 
@@ -229,6 +242,8 @@ class Machines(unittest.TestCase):
         self.has_left(m2, "--fewer-copies")
         self.assertEqual(json.loads(self.must(m1.as_root("cairn node tokens --json")))["tokens"], [])
         self.assertEqual(re.findall(r"started, (\w+)", self.must(m1.as_root("etcdctl member list"))).count("m2"), 0)
+        self.assertNotIn("m2", self.must(m1.as_root("cairn disk ls")))
+        self.assertEqual(json.loads(self.must(m1.as_root("cairn ca status --json")))["exposed"], [])
 
         # Nobody has drained this one, and it is off when it is removed.
         self.must(m2.set_up("join", self.invite("member", m2), "--no-worker"))
@@ -240,6 +255,7 @@ class Machines(unittest.TestCase):
         self.assertEqual({os.path.dirname(file).removesuffix("/extents") for file in m3.files()},
                          {"var/lib/cairn/objects"})
         shutil.rmtree(m3.root)
+        self.assertEqual(json.loads(self.must(m1.as_root("cairn ca status --json")))["exposed"], ["m3"])
         self.must(m1.as_root(". ./key; s3 $AWS_ENDPOINT_URL/books/bytes | cmp - bytes"))
 
 

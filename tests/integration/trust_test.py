@@ -80,6 +80,19 @@ class Machine:
             return False
         return True
 
+    def sign(self, pair: pathlib.Path, name: str, authority: str = "ca", key: pathlib.Path | None = None) -> None:
+        """By hand, with its copy of a CA. Without `key`, it makes one."""
+        if key:
+            shutil.copy(key, f"{pair}.key")
+        own = ["-key", f"{pair}.key"] if key else ["-newkey", "ed25519", "-nodes", "-keyout", f"{pair}.key"]
+        self.must("openssl", "req", "-x509", *own, "-subj", f"/CN={name}", "-CA", self.pki / f"{authority}.pem",
+                  "-CAkey", self.pki / f"{authority}.key", "-out", f"{pair}.pem")
+
+    def post(self, path: str, request: dict, token: str = "") -> dict:
+        """A call of the JSON gateway, without a certificate."""
+        return json.loads(self.must("curl", "-sS", "--cacert", self.pki / "ca.pem", f"-HAuthorization:{token}", "-d",
+                                    json.dumps(request), f"https://{self.address}:2379/v3/{path}"))
+
     def peer_connections(self) -> set[str]:
         """The other ends of those that it has accepted."""
         listed = self.must("ss", "-Htn", "state", "established", "src", f"{self.address}:2380")
@@ -186,6 +199,9 @@ class Trust(unittest.TestCase):
         self.assertTrue(m1.accepts(2379, anna))
 
         m1.must("cairn", "backup", self.folder / "saved")
+        later = self.folder / "later"
+        self.assertEqual(m1.certify("anna", later, root), 0)
+        self.check_made_by_hand()
         m1.must("cairn", "invite", "rm", self.tokens[0])
         self.refused(stranger, self.tokens[0])
         self.check_names_outlast_a_restart()
@@ -198,6 +214,30 @@ class Trust(unittest.TestCase):
         self.assertEqual(json.loads(m1.must("cairn", "invite", "ls", "--json"))["invitations"], [])
         self.assertEqual(m1.ca_status()["exposed"], [])
         self.assertFalse(m1.accepts(2379, boss))
+        self.assertTrue(m1.accepts(2379, anna))
+        wait_for(lambda: later.with_suffix(".id").read_text() in m1.must("cairn", "cert", "ls") and
+                 m1.accepts(2379, later), "a certificate that is newer than the backup works")
+
+    def check_made_by_hand(self) -> None:
+        m1, made = self.m1, self.folder / "made"
+        wait_for((m1.pki / "ca.pem.admitted").exists, "only recorded keys count")
+        for name, authority, port in (("anna", "ca", 2379), ("balancer", "ca", 2379), ("gateway", "peer-ca", 2382)):
+            m1.sign(made, name, authority)
+            self.assertFalse(m1.accepts(port, made))
+            if name == "anna":
+                shown = {"cert": f"{made}.pem", "key": f"{made}.key"}
+                self.assertIn("cairn cert record", m1.run("cairn", "cert", "ls", **shown).stdout)
+            self.assertRegex(m1.run("cairn", "cert", "record", f"{made}.pem", cert=self.folder / "anna.pem",
+                                    key=self.folder / "anna.key").stdout, "permission denied|role root")
+            recorded = m1.must("cairn", "cert", "record", f"{made}.pem").split()[3]
+            self.assertTrue(m1.accepts(port, made))
+            self.assertRegex(m1.must("cairn", "cert", "ls"), f"{recorded} +{name}")
+            m1.must("cairn", "cert", "rm", recorded, "--yes")
+            self.assertIn("was revoked", m1.run("cairn", "cert", "record", f"{made}.pem").stdout)
+            wait_for(lambda: not m1.accepts(port, made), "it is revoked")
+        self.assertIn("has no certificate", m1.run("cairn", "cert", "record", f"{made}.key").stdout)
+        m1.must("openssl", "req", "-x509", "-key", f"{made}.key", "-subj", "/CN=root", "-out", f"{made}.pem")
+        self.assertIn("has signed", m1.run("cairn", "cert", "record", f"{made}.pem").stdout)
 
     def check_names_outlast_a_restart(self) -> None:
         """Leaves the member stopped."""
@@ -225,7 +265,7 @@ class Trust(unittest.TestCase):
         self.assertNotEqual(m1.run("etcdctl", "--command-timeout=6s", "get", "key").returncode, 0)
         self.assertNotIn("a background job has failed", m1.process.log_text()[earlier:])
 
-    def test_a_removed_member_opens_nothing_once_the_cas_are_replaced(self) -> None:
+    def test_a_removed_member_opens_nothing_and_the_cas_are_replaced(self) -> None:
         m1 = self.m1
         m2, m3 = self.joined("m2", self.tokens[0]), self.joined("m3", self.tokens[1])
         node = self.joined("node", m1.invite("data-node", f"--address=10.9.0.{Machine.count + 1}"), "data-node")
@@ -236,6 +276,14 @@ class Trust(unittest.TestCase):
             wait_for(lambda: len(re.findall(r" ok +m. +m.,m.,m. ", m1.run("cairn", "store", "ls").stdout)) == 2,
                      "the stores of S3 and ZooKeeper are on all members")
         wait_for_stores()
+
+        (self.folder / "password").write_text("secret")
+        m1.must("cairn", "user", "add", "anna", f"--new-password-file={self.folder}/password")
+        m1.must("cairn", "cert", "create", "anna", f"--out={self.folder}/anna")
+        m1.must("cairn", "user", "join", "anna", "root")
+        login = {"name": "anna", "password": "secret"}
+        token = m1.post("auth/authenticate", login)["token"]
+        self.assertIn("users", m1.post("auth/user/list", {}, token))
 
         # It is removed while it is off, so that no peer can tell it.
         m3.process.kill()
@@ -248,14 +296,26 @@ class Trust(unittest.TestCase):
         self.refused(self.machine("late"), of_m3)
         m4 = self.joined("m4", of_m2)
         forged = self.folder / "forged"
-        m3.must("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=root", "-CA",
-                m3.pki / "ca.pem", "-CAkey", m3.pki / "ca.key", "-keyout", f"{forged}.key", "-out", f"{forged}.pem")
+        # Neither a new key gets in, nor one that the cluster knows under another name.
+        for key in (None, node.pki / "peer.key"):
+            m3.sign(forged, "cairn:member", "peer-ca", key)
+            self.assertFalse(m1.accepts(2380, forged) or m4.accepts(2380, forged) or m2.accepts(2382, forged) or
+                             node.accepts(2385, forged))
+        for key in (self.folder / "anna.key", None):
+            m3.sign(forged, "root", "ca", key)
+            self.assertFalse([port for port in (2379, 2281, 9400) if m4.accepts(port, forged)])
+        wait_for(lambda: node.accepts(2385, m4.pki / "peer"), "the data node admits the new member")
+        wait_for(lambda: "users" not in m1.post("auth/user/list", {}, token), "m3 cannot sign login tokens")
+        self.assertIn("users", m1.post("auth/user/list", {}, m1.post("auth/authenticate", login)["token"]))
+        m1.must("cairn", "user", "rm", "anna", "--yes")
+        m1.must("cairn", "cert", "record", f"{forged}.pem")
         self.assertTrue(m1.accepts(2379, forged))
 
         # The first phase waits for m4, and outlasts the command and a crash of its member.
         wait_for(lambda: "m4" in m1.must(*ETCDCTL, "member", "list"), "m4 votes")
         m4.process.kill()
-        self.assertRegex(m1.run("cairn", "ca", "replace", "--wait=0s").stdout, r"goes on by itself.*--without=\S*m4")
+        self.assertRegex(m1.run("cairn", "ca", "replace", "--yes", "--wait=0s").stdout,
+                         r"goes on by itself.*--without=\S*m4")
         m1.process.kill()
         m1.start()
         self.assertEqual(m2.ca_status()["phase"], "trust-both")

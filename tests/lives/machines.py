@@ -17,6 +17,7 @@ import process_ends
 from cluster import CUT_EARLY, Process
 from s3_client import BROKEN
 
+from .model import COMMAND
 from .networks import Network, keep_alive
 
 ADDRESSES = [f"127.0.0.{number}" for number in range(1, 100)]
@@ -146,14 +147,23 @@ class Node(AtSite, Process):
         super().start()
 
     def certify(self):
-        """Gives it the files of a node that has joined under 0.4.0, so the cluster has no record of its key."""
+        """Gives it the files of a node that has joined under 0.4.0, and has the cluster admit its key."""
         fields, authority = dict(re.findall(r"(\w+): (.*)", self.token.read_text())), self.site.world.peer_authority
         authority.sign(self.name, f"IP:{self.address}", f"/CN=cairn:node:{fields['cluster']}:{fields['id']}")
         empty(self.pki)
         copy_files(AUTHORITY_FILES[:2], authority.folder, self.pki)
         for kind in ("pem", "key"):
             shutil.move(authority.path(f"{self.name}.{kind}"), self.pki / f"peer.{kind}")
+        self.site.world.wait(COMMAND, f"the record of the key of {self.name}", self.record_key)
         self.certified_token = self.token
+
+    def record_key(self):
+        """Returns the obstacle. A cluster that is too old for this records the key at the node's first call."""
+        site = self.site
+        done = subprocess.run([*site.network.within, site.binary, "cert", "record", self.pki / "peer.pem"], text=True,
+                              env=site.environment(site.root), capture_output=True, check=False)
+        too_old = done.returncode == 2 or re.search("too old|not all members", done.stderr)
+        return done.returncode != 0 and not too_old and done.stderr
 
 
 class DataNode(Machine, Node):

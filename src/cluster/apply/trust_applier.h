@@ -14,7 +14,7 @@ namespace cairn::apply {
 
 class TrustApplier final : public CommandApplier {
  public:
-  TrustApplier(const membership::Cluster& cluster, const auth::Directory& users,
+  TrustApplier(const membership::Cluster& cluster, auth::Directory& users,
                std::unique_ptr<CommandApplier> next)
       : cluster_(cluster), users_(users), next_(std::move(next)) {}
 
@@ -33,10 +33,15 @@ class TrustApplier final : public CommandApplier {
     const auto command = codec::Parse<trust::Command>(body);
     if (!command) return command::Malformed();
     const auto stored = context.store().System(trust::kRecordName);
+    trust::Record record = trust::DecodeRecord(stored);
+    const uint64_t renewed = record.logins_renewed;
     const Result<trust::Record> next =
-        trust::Apply(trust::DecodeRecord(stored), *command, {context.store(), cluster_, users_});
-    if (next.ok()) Save(context, stored, *next);
-    return next.status();
+        trust::Apply(std::move(record), *command, {context.store(), cluster_, users_});
+    if (!next.ok()) return next.status();
+    Save(context, stored, *next);
+    if (next->logins_renewed != renewed)
+      users_.RenewSecret(context.txn(), std::get<trust::RenewLogins>(command->change).secret);
+    return OkStatus();
   }
 
   static void Save(Context& context, const std::optional<std::string>& stored,
@@ -46,7 +51,7 @@ class TrustApplier final : public CommandApplier {
   }
 
   const membership::Cluster& cluster_;
-  const auth::Directory& users_;
+  auth::Directory& users_;
   const std::unique_ptr<CommandApplier> next_;
 };
 

@@ -39,8 +39,10 @@ void EndWithUsers(Record& record, const auth::Directory& users) {
 // Machines act on a new edition only if this has changed.
 std::string GistOf(const Record& record) {
   const Bulletin bulletin = BulletinOf(record);
-  return codec::Encode(bulletin.cluster, bulletin.revoked, bulletin.peer_revoked,
-                       bulletin.peer_kept(), record.generation, record.phase());
+  std::string gist = codec::Encode(bulletin.cluster, bulletin.revoked, bulletin.peer_revoked,
+                                   bulletin.peer_kept(), record.generation, record.phase());
+  if (record.only_recorded) gist += codec::Encode(ClientsOf(record), PeersOf(record));
+  return gist;
 }
 
 class Rules {
@@ -53,11 +55,14 @@ class Rules {
     if (std::exchange(record_.cluster, command_.cluster) != command_.cluster) {
       record_.invitations.clear();
       record_.replacement.reset();
+      record_.published.clear();
+      record_.leaving.clear();
     }
     EndWithUsers(record_, facts_.users);
     RetireMembers();
     AddUnrecorded();
     const auto left = [this](NodeId id) { return !facts_.cluster.Find(id); };
+    std::erase_if(record_.published, left);
     std::erase_if(record_.invitations, [&](const auto& entry) {
       const Invitation& each = entry.second;
       return std::ranges::any_of(each.origins, left) ||
@@ -116,6 +121,11 @@ class Rules {
   Status operator()(const Publish& publish) {
     Member member = publish.member;
     if (!facts_.cluster.Find(member.id)) return Refusal("the member was removed");
+    if (record_.only_recorded && std::ranges::count(record_.published, member.id) == 0)
+      record_.published.push_back(member.id);
+    // From here on, these keys end with the member.
+    for (const std::string& key : {member.keys.peer, member.keys.member, member.keys.root})
+      record_.hand_made.erase(key);
     const auto known = std::ranges::find(record_.members, member.id, &Member::id);
     if (known != record_.members.end() && known->keys.peer == member.keys.peer) {
       member.authorities.insert(known->authorities.begin(), known->authorities.end());
@@ -138,6 +148,7 @@ class Rules {
     const auto known = std::ranges::find(record_.nodes, note.node.identity, &Node::identity);
     if (known == record_.nodes.end()) {
       record_.nodes.push_back(note.node);
+      record_.hand_made.erase(note.node.key);  // from here on, it ends with the node
       return OkStatus();
     }
     // Otherwise a certificate that was forged with an old CA could be renewed under the new one.
@@ -172,7 +183,8 @@ class Rules {
       return OkStatus();
     }
     // Anybody can present a public key, and could then revoke it for its real holder.
-    if (known != record_.certificates.end() || IsOfMember(certify.key))
+    if (known != record_.certificates.end() || IsOfMember(certify.key) ||
+        record_.hand_made.contains(certify.key))
       return Refusal("this key was revoked, or is somebody else's; make a new one");
     const auto its = [&](const auto& entry) { return entry.second.user == user; };
     const auto own = static_cast<size_t>(std::ranges::count_if(record_.certificates, its));
@@ -185,6 +197,7 @@ class Rules {
   }
 
   Status operator()(const Revoke& revoke) {
+    if (record_.hand_made.contains(revoke.key)) return RevokeHandMade(revoke.key);
     const auto known = record_.certificates.find(revoke.key);
     if (known == record_.certificates.end()) return OkStatus();
     if (Status s = MayActFor(known->second.user); !s.ok()) return s;
@@ -242,6 +255,66 @@ class Rules {
     return OkStatus();
   }
 
+  Status operator()(const AdmitOnlyRecorded&) {
+    record_.only_recorded = true;
+    return OkStatus();
+  }
+
+  Status operator()(const NoteHandMade& note) {
+    if (Status s = MayAdminister(); !s.ok()) return s;
+    if (!record_.hand_made.contains(note.key)) {
+      // A machine that keeps its own certificates may have told its key meanwhile.
+      const Holders holders = note.made.of_peer_ca ? PeersOf(record_) : ClientsOf(record_);
+      if (holders.contains({note.key, note.made.common_name})) return OkStatus();
+      if (IsTaken(note.key))
+        return Refusal("this key was revoked, or is somebody else's; make a new one");
+      if (record_.hand_made.size() >= kMostCertificates)
+        return NotNow("the cluster has too many certificates; end some with `cairn cert rm`");
+    }
+    record_.hand_made[note.key] = note.made;
+    return OkStatus();
+  }
+
+  Status operator()(const Recall& recall) {
+    for (const auto& [key, lost] : recall.certificates) {
+      if (lost.revoked || facts_.users.FindUser(lost.user) == nullptr) continue;
+      const auto known = record_.certificates.find(key);
+      if (known == record_.certificates.end()) {
+        if (!IsTaken(key) && record_.certificates.size() < kMostCertificates)
+          record_.certificates.emplace(key, lost);
+      } else if (known->second.user == lost.user) {
+        known->second.until = std::max(known->second.until, lost.until);
+      }
+    }
+    for (const auto& [key, lost] : recall.hand_made) {
+      if (!IsTaken(key) && record_.hand_made.size() < kMostCertificates)
+        record_.hand_made.emplace(key, lost);
+    }
+    return OkStatus();
+  }
+
+  Status operator()(const AnnounceLeave& announce) {
+    if (Status s = MayAdminister(); !s.ok()) return s;
+    if (!facts_.cluster.Find(announce.member)) return Refusal("the member was removed");
+    record_.leaving[announce.member] = announce.hash;
+    return OkStatus();
+  }
+
+  Status operator()(const NoteErased& note) {
+    const Member* const leaver = FindLeaver(record_, note.hash);
+    if (leaver == nullptr) return OkStatus();
+    const NodeId id = leaver->id;
+    for (Member& gone : record_.former) {
+      if (gone.id == id) gone.authorities.clear();
+    }
+    return OkStatus();
+  }
+
+  Status operator()(const RenewLogins&) {
+    record_.logins_renewed = record_.former.size();
+    return OkStatus();
+  }
+
  private:
   Status MayAdminister() const { return facts_.users.MayAdminister(command_.caller); }
   Status MayActFor(const std::string& user) const {
@@ -257,6 +330,26 @@ class Rules {
   bool IsOfMember(const std::string& key) const {
     const auto has = [&](const Member& m) { return m.keys.member == key || m.keys.root == key; };
     return std::ranges::any_of(record_.members, has) || std::ranges::any_of(record_.former, has);
+  }
+
+  // Whether somebody has the key, or had it.
+  bool IsTaken(const std::string& key) const {
+    const auto is_peer = [&](const Member& member) { return member.keys.peer == key; };
+    return IsOfMember(key) || record_.certificates.contains(key) ||
+           record_.ended_nodes.contains(key) || std::ranges::any_of(record_.members, is_peer) ||
+           std::ranges::any_of(record_.former, is_peer) ||
+           std::ranges::count(record_.nodes, key, &Node::key) > 0;
+  }
+
+  Status RevokeHandMade(const std::string& key) {
+    if (Status s = MayAdminister(); !s.ok()) return s;
+    const HandMade made = record_.hand_made.extract(key).mapped();
+    if (made.of_peer_ca) {
+      record_.ended_nodes[key] = record_.edition;
+    } else {
+      record_.certificates[key] = {made.common_name, "", made.until, /*revoked=*/true};
+    }
+    return OkStatus();
   }
 
   // The machine that had this peer key is a member again, so it may have the CAs' keys.
@@ -330,6 +423,15 @@ Status MayClaim(const Record& record, const Claim& claim) {
     return NoSuchInvitation();
   const std::string& claimant = found->second.claimant;
   return claimant.empty() || claimant == claim.claimant ? OkStatus() : InvitationUsed();
+}
+
+const Member* FindLeaver(const Record& record, const std::string& hash) {
+  for (const auto& [id, announced] : record.leaving) {
+    if (announced != hash || record.Find(id) != nullptr) continue;
+    const auto gone = std::ranges::find(record.former, id, &Member::id);
+    if (gone != record.former.end()) return &*gone;
+  }
+  return nullptr;
 }
 
 Result<Record> Apply(Record record, const Command& command, const Facts& facts) {

@@ -1,4 +1,4 @@
-// The changes of a Record, which are the bodies of command::Kind::kTrust. They need kTrustRecord.
+// The changes of a Record, which are the bodies of command::Kind::kTrust. They need VersionOf.
 //
 // The rules are pure functions. So a member tries a change on its own copy first, and proposes neither
 // what would be refused nor what would change nothing. Each change may be repeated.
@@ -16,6 +16,7 @@
 namespace cairn::trust {
 
 inline constexpr version::Version kTrustRecord = version::kSixth;
+inline constexpr version::Version kRecordedKeys = version::kSeventh;
 
 // The whole record is in memory, and is written anew with each change.
 inline constexpr size_t kMostInvitations = 1024;
@@ -102,9 +103,60 @@ void Fields(auto& io, Is<Exempt> auto& v) { io(v.generation, AsList(v.machines))
 struct Advance {};
 void Fields(auto& /*io*/, Is<Advance> auto& /*v*/) {}
 
+// ---- The rest needs kRecordedKeys.
+
+// From here on, a signature of the CAs is not enough to get in.
+struct AdmitOnlyRecorded {};
+void Fields(auto& /*io*/, Is<AdmitOnlyRecorded> auto& /*v*/) {}
+
+// It needs the role root. Revoke undoes it.
+struct NoteHandMade {
+  std::string key;
+  HandMade made;
+};
+void Fields(auto& io, Is<NoteHandMade> auto& v) { io(v.key, v.made); }
+
+// After a restore, a member brings back the certificates that are newer than the backup.
+struct Recall {
+  std::map<std::string, Certificate> certificates;
+  std::map<std::string, HandMade> hand_made;
+};
+void Fields(auto& io, Is<Recall> auto& v) { io(v.certificates, v.hand_made); }
+
+// `cairn leave` announces itself as root before the member is removed, and tells its secret once it has
+// erased the keys. So whoever finds a machine that was removed otherwise cannot claim that.
+struct AnnounceLeave {
+  NodeId member;
+  std::string hash;  // of the secret
+};
+void Fields(auto& io, Is<AnnounceLeave> auto& v) { io(v.member, v.hash); }
+struct NoteErased {
+  std::string hash;
+};
+void Fields(auto& io, Is<NoteErased> auto& v) { io(v.hash); }
+// The removed member that has announced this hash, or null.
+const Member* FindLeaver(const Record& record, const std::string& hash);
+
+// A removed member has the secret that signs login tokens, and could make one of root. If a member has
+// been removed since the last time, the applier gives this one to auth::Directory::RenewSecret.
+struct RenewLogins {
+  std::string secret;
+};
+void Fields(auto& io, Is<RenewLogins> auto& v) {
+  io(v.secret);
+  io.Check(v.secret.size() == 2 * auth::kSecretBytes);
+}
+
 // The order is part of the format.
-using Change = std::variant<Tidy, Invite, EndInvitation, Claim, AdmitMember, AdmitNode, Publish,
-                            NoteNode, EndNode, Certify, Revoke, Begin, Exempt, Advance>;
+using Change =
+    std::variant<Tidy, Invite, EndInvitation, Claim, AdmitMember, AdmitNode, Publish, NoteNode,
+                 EndNode, Certify, Revoke, Begin, Exempt, Advance, AdmitOnlyRecorded, NoteHandMade,
+                 Recall, AnnounceLeave, NoteErased, RenewLogins>;
+
+// The format that all members must know before one proposes this.
+inline version::Version VersionOf(const Change& change) {
+  return change.index() < Change(AdmitOnlyRecorded()).index() ? kTrustRecord : kRecordedKeys;
+}
 
 struct Command {
   // As the proposer knows it. The applier's own id will not do, because a recovery replays the log.

@@ -318,6 +318,40 @@ TEST_F(TrustTest, OnlyTheKeysThatAwaitedMembersHadAtTheStartKeepTheirConnections
   EXPECT_EQ(bulletin().peer_kept(), Names{a});
 }
 
+TEST_F(TrustTest, TheEditionFollowsTheRecordedKeysOnlyOnceTheyCount) {
+  const uint64_t before = record().edition;
+  ASSERT_TRUE(Certifies("anna", "first", "anna").ok());
+  EXPECT_EQ(record().edition, before) << "as in format 6";
+  ASSERT_TRUE(Do(AdmitOnlyRecorded()).ok() && Certifies("anna", "second", "anna").ok());
+  EXPECT_EQ(record().edition, before + 2);
+  EXPECT_TRUE(ClientsOf(record()).contains({"second", "anna"}));
+  EXPECT_FALSE(Do(NoteHandMade{"own", {"gateway", true}}, "anna").ok());
+  EXPECT_FALSE(Do(NoteHandMade{"second", {"root", false}}, "boss").ok());
+  ASSERT_TRUE(Do(NoteHandMade{"own", {"gateway", true}}, "boss").ok());
+  EXPECT_TRUE(PeersOf(record()).contains({"own", "gateway"}));
+  ASSERT_TRUE(Do(Revoke{"own"}, "boss").ok());
+  EXPECT_EQ(bulletin().peer_revoked, Names{"own"});
+}
+
+TEST_F(TrustTest, OnlyAMemberThatHasAnnouncedItsLeaveCanSayThatItsKeysAreErased) {
+  ASSERT_TRUE(Do(AnnounceLeave{kB, "hash"}, "boss").ok() && Do(NoteErased{"hash"}).ok());
+  Remove(kB);
+  EXPECT_FALSE(Do(AnnounceLeave{kB, "late"}, "boss").ok());
+  ASSERT_TRUE(Do(NoteErased{"late"}).ok());
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{"b"});
+  ASSERT_TRUE(Do(NoteErased{"hash"}).ok());
+  EXPECT_EQ(Exposed(record(), {"ca1"}), Names{});
+}
+
+TEST_F(TrustTest, EachRemovalRenewsTheSecretOfLoginTokensOnce) {
+  const std::string first(2 * auth::kSecretBytes, '1'), second(first.size(), '2');
+  ASSERT_TRUE(Do(RenewLogins{first}).ok());
+  EXPECT_NE(users_.token_secret(), first);
+  Remove(kB);
+  ASSERT_TRUE(Do(RenewLogins{first}).ok() && Do(RenewLogins{second}).ok());
+  EXPECT_EQ(users_.token_secret(), first);
+}
+
 TEST_F(TrustTest, AnExemptedMemberCanFetchTheKeysLater) {
   ASSERT_TRUE(Begins().ok());
   EXPECT_FALSE(Do(Exempt{1, {"b"}}, "anna").ok());

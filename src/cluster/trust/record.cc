@@ -12,6 +12,10 @@ const Member* Record::Find(NodeId id) const {
   return found == members.end() ? nullptr : &*found;
 }
 
+bool Record::KnowsKeysOf(NodeId id) const {
+  return Find(id) != nullptr && (!only_recorded || std::ranges::count(published, id) > 0);
+}
+
 Record DecodeRecord(const std::optional<std::string>& stored) {
   Record record;
   const bool whole = !stored || codec::Decode(*stored, record);
@@ -40,6 +44,31 @@ Bulletin BulletinOf(const Record& record) {
   bulletin.revoked.erase("");
   bulletin.peer_revoked.erase("");
   return bulletin;
+}
+
+Holders ClientsOf(const Record& record) {
+  Holders holders;
+  for (const Member& member : record.members) {
+    holders.emplace(member.keys.member, kMemberName);
+    holders.emplace(member.keys.root, "root");
+  }
+  for (const auto& [key, certificate] : record.certificates) {
+    if (!certificate.revoked) holders.emplace(key, certificate.user);
+  }
+  for (const auto& [key, made] : record.hand_made) {
+    if (!made.of_peer_ca) holders.emplace(key, made.common_name);
+  }
+  return holders;
+}
+
+Holders PeersOf(const Record& record) {
+  Holders holders;
+  for (const Member& member : record.members) holders.emplace(member.keys.peer, kMemberName);
+  for (const Node& node : record.nodes) holders.emplace(node.key, node.identity);
+  for (const auto& [key, made] : record.hand_made) {
+    if (made.of_peer_ca) holders.emplace(key, made.common_name);
+  }
+  return holders;
 }
 
 std::vector<Node> AwaitedNodes(const Record& record) {

@@ -9,7 +9,8 @@
 // - Only the members that were recorded when a replacement began can read the new CAs' keys. No
 //   invitation exists during a replacement, so nobody gets them later.
 // - A phase ends only after each machine has confirmed it, unless the operator has exempted that machine.
-// - `edition` rises with each change of BulletinOf, and never falls.
+// - `edition` rises with each change of BulletinOf, and never falls. With `only_recorded`, it also rises
+//   with each change of the keys that the record has.
 //
 // A "key" is a tls::KeyId. Times are seconds since 1970.
 #pragma once
@@ -20,6 +21,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "src/base/file_fields.h"
@@ -109,6 +111,19 @@ void Fields(auto& io, Is<Certificate> auto& v) {
   io.Check(IsTime(v.until));
 }
 
+// A certificate that an operator has signed, and that names no user. It stays until it is revoked, so
+// it can be renewed with the same key.
+struct HandMade {
+  std::string common_name;
+  bool of_peer_ca = false;
+  std::string node = {};  // the data node or worker that has it, if any
+  int64_t until = 0;      // only for listings
+};
+void Fields(auto& io, Is<HandMade> auto& v) {
+  io(v.common_name, v.of_peer_ca, v.node, v.until);
+  io.Check(IsTime(v.until));
+}
+
 // The steps that replace the CAs, in their order. After the last one, they are settled again.
 enum class Phase : uint8_t { kSettled, kTrustBoth, kSignWithNew, kDropOld };
 
@@ -149,13 +164,25 @@ struct Record {
   uint64_t generation = 0;                          // rises when a replacement begins
   std::optional<Replacement> replacement;           // the latest in this cluster
 
+  // These need kRecordedKeys.
+  bool only_recorded = false;  // the machines admit no other keys than those of this record
+  // The members that have told their keys since then, and since the last restore.
+  std::vector<NodeId> published;
+  std::map<std::string, HandMade> hand_made;  // by key
+  std::map<NodeId, std::string> leaving;      // the hashes of their secrets; see AnnounceLeave
+  uint64_t logins_renewed = 0;                // the size of `former` at the last RenewLogins
+
   Phase phase() const { return replacement ? replacement->phase : Phase::kSettled; }
   // Null if there is none.
   const Member* Find(NodeId id) const;
+  // Whether the record is sure of that member's keys.
+  bool KnowsKeysOf(NodeId id) const;
 };
 void Fields(auto& io, Is<Record> auto& v) {
   io(codec::Always(kRecordFormat), v.cluster, v.edition, v.invitations, v.members, v.former,
      v.nodes, v.ended_nodes, v.certificates, v.generation, v.replacement);
+  io.Tail(v.only_recorded || !v.hand_made.empty() || !v.leaving.empty() || v.logins_renewed > 0,
+          v.only_recorded, v.published, v.hand_made, v.leaving, v.logins_renewed);
 }
 
 // `stored` is the store's record, if it has one.
@@ -174,6 +201,14 @@ void Fields(auto& io, Is<Bulletin> auto& v) {
   io(v.cluster, v.edition, AsList(v.revoked), AsList(v.peer_revoked), v.replacement);
 }
 Bulletin BulletinOf(const Record& record);
+
+// The common name of a member's own certificates. The peer port takes no other.
+inline constexpr char kMemberName[] = "cairn:member";
+
+// The recorded keys of one CA, each with the common name that its certificates have.
+using Holders = std::set<std::pair<std::string, std::string>>;
+Holders ClientsOf(const Record& record);
+Holders PeersOf(const Record& record);
 
 // The data nodes and workers that the current phase waits for.
 std::vector<Node> AwaitedNodes(const Record& record);

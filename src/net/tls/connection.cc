@@ -366,6 +366,7 @@ Status Connection::WhyBroken() {
   const int reason = ERR_GET_REASON(ERR_peek_error());
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) refusal_ = context_->NoneGiven();
   const bool blamed = IsAboutCertificate(reason - SSL_AD_REASON_OFFSET);
+  const bool unknown = reason - SSL_AD_REASON_OFFSET == SSL_AD_CERTIFICATE_UNKNOWN;
   const std::string error = TakeError();
   if (!refusal_.reason.empty()) {
     return {StatusCode::kUnauthenticated, "refused the certificate of \"" + refusal_.subject +
@@ -378,9 +379,13 @@ Status Connection::WhyBroken() {
                 ? "the other side speaks no TLS; this address needs https://"
                 : "the other side speaks no TLS; its address needs http://, or TLS must be on"};
   }
-  return {StatusCode::kUnavailable,
-          "TLS failed: " + error +
-              (blamed ? "; the other side refuses our certificate, and its log says why" : "")};
+  return {
+      StatusCode::kUnavailable,
+      "TLS failed: " + error +
+          (blamed ? "; the other side refuses our certificate, and its log says why" : "") +
+          (unknown ? ". A cluster from `cairn init` admits one that was made by hand only after "
+                     "`cairn cert record FILE`"
+                   : "")};
 }
 
 void Connection::End(const Status& why) {

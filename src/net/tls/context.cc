@@ -169,6 +169,7 @@ Status Context::LoadAuthorities(const FileContents& files, env::FileSystem& syst
 
 Status Context::LoadRevocations(const FileContents& files) {
   revoked_ = files.revoked;
+  if (role_ == Role::kAccepts) admitted_ = files.admitted;
   if (settings_.crl_file.empty()) {
     // A revocation list is checked only for a whole chain, so a kept key would escape one.
     std::ranges::set_difference(files.kept, revoked_, std::inserter(kept_, kept_.end()));
@@ -277,10 +278,17 @@ int Context::JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal*
                 revoked ? settings_.CrlFlag() : settings_.Flag("trusted-ca-file")};
     return flaw->error;
   }
-  if (revoked_.empty() || !revoked_.contains(KeyIdOf(sent[0]))) return X509_V_OK;
-  *refusal = {SubjectOf(sent[0]), "its key is revoked in " + RevokedKeysPath(settings_.ca_file),
+  if (!revoked_.empty() && revoked_.contains(KeyIdOf(sent[0]))) {
+    *refusal = {SubjectOf(sent[0]), "its key is revoked in " + RevokedKeysPath(settings_.ca_file),
+                settings_.Flag("trusted-ca-file")};
+    return X509_V_ERR_CERT_REVOKED;
+  }
+  if (admitted_ == nullptr || admitted_->Admits(sent[0])) return X509_V_OK;
+  *refusal = {SubjectOf(sent[0]),
+              "the cluster has not recorded its key under this name; if you have made it, run "
+              "`cairn cert record FILE`",
               settings_.Flag("trusted-ca-file")};
-  return X509_V_ERR_CERT_REVOKED;
+  return X509_V_ERR_NO_EXPLICIT_POLICY;  // for the alert "certificate unknown"
 }
 
 int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "src/base/status.h"
+#include "src/net/tls/admitted.h"
 #include "src/net/tls/authorities.h"
 #include "src/net/tls/key_lists.h"
 #include "src/net/tls/openssl.h"
@@ -25,6 +26,9 @@ struct FileContents {
   std::string client_cert, client_key;
   std::string ca, crl;
   KeyIds revoked = {}, kept = {};
+  // This list grows without a new context, which would end the resumption of all sessions.
+  std::shared_ptr<AdmittedHolders> admitted = nullptr;
+  uint64_t admitted_cuts = 0;
   friend bool operator==(const FileContents&, const FileContents&) = default;
 };
 
@@ -50,7 +54,8 @@ class Context {
   SslPtr NewSession(Refusal* refusal, const std::string& host = "") const;
   // A resumed session repeats no check. Certificates that have expired since are refused here.
   bool StillValid(SSL* session, Refusal* refusal) const;
-  // Rises with each change of the authorities, of a list of revocations or of the kept keys.
+  // Rises with each change of the authorities, of a list of revocations or of the kept keys, and
+  // when somebody is no longer admitted.
   uint64_t trust() const { return trust_; }
   // For an open session of an earlier context. Dates do not count, because they end no connection.
   // A resumed session has kept only the leaf, so it fails if it needs an intermediate certificate.
@@ -88,6 +93,7 @@ class Context {
   const Role role_;
   const uint64_t trust_;
   KeyIds revoked_, kept_;
+  std::shared_ptr<AdmittedHolders> admitted_;  // null on the side that dials
   SslContextPtr ssl_;
   decltype(&OnSecurityQuestion) usual_security_ = nullptr;
   mutable std::mutex judging_;       // guards the next two

@@ -24,6 +24,11 @@ Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
   auto revoked = credentials->ReadRevoked();
   if (!revoked.ok()) return revoked.status();
   files->revoked = *std::move(revoked);
+  if (settings.CanListen() && !settings.ca_file.empty()) {
+    files->admitted = std::make_shared<AdmittedHolders>(env.files, settings.ca_file);
+    if (Status s = files->admitted->Reload(); !s.ok()) return s;
+    files->admitted_cuts = files->admitted->cuts();
+  }
   if (Status s = credentials->Use(*std::move(files)); !s.ok()) return s;
   credentials->next_poll_ = env.executor.Now() + kCredentialsPollInterval;
   return credentials;
@@ -97,7 +102,8 @@ KeyIds Credentials::ReadKept() const {
 
 Status Credentials::Use(FileContents files) {
   const bool same_trust = files.ca == files_.ca && files.crl == files_.crl &&
-                          files.revoked == files_.revoked && files.kept == files_.kept;
+                          files.revoked == files_.revoked && files.kept == files_.kept &&
+                          files.admitted_cuts == files_.admitted_cuts;
   const uint64_t trust = same_trust ? trust_ : trust_ + 1;
   std::shared_ptr<const Context> accepting;
   if (settings_.CanListen()) {
@@ -118,21 +124,28 @@ void Credentials::Refresh(env::Time now) {
   if (now < next_poll_) return;
   next_poll_ = now + kCredentialsPollInterval;
   const Result<KeyIds> revoked = ReadRevoked();
+  const Status admitted = files_.admitted ? files_.admitted->Reload() : OkStatus();
+  const Status lists = revoked.ok() ? admitted : revoked.status();
+  const auto take_lists = [&](FileContents& to) {
+    to.revoked = revoked.ok() ? *revoked : files_.revoked;
+    to.admitted = files_.admitted;
+    to.admitted_cuts = files_.admitted ? files_.admitted->cuts() : 0;
+  };
   Result<FileContents> files = Read();
-  if (files.ok()) files->revoked = revoked.ok() ? *revoked : files_.revoked;
+  if (files.ok()) take_lists(*files);
   const bool same = files.ok() && *files == files_;
-  if (same && revoked.ok()) {
+  if (same && lists.ok()) {
     if (!last_error_.empty()) log::Warn("the certificate files match the loaded ones again");
     last_error_.clear();
     return;
   }
   Status status = files.ok() && !same ? Use(*std::move(files)) : files.status();
-  if (!status.ok() && revoked.ok() && *revoked != files_.revoked) {
+  if (!status.ok()) {
     FileContents earlier = files_;
-    earlier.revoked = *revoked;
-    (void)Use(std::move(earlier));  // it has worked with these before
+    take_lists(earlier);
+    if (earlier != files_) (void)Use(std::move(earlier));  // it has worked with these before
   }
-  if (status.ok()) status = revoked.status();
+  if (status.ok()) status = lists;
   if (status.ok()) {
     log::Write(last_error_.empty() ? log::Level::kInfo : log::Level::kWarn,
                "using changed certificate files",

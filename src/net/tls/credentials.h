@@ -19,7 +19,7 @@ class Credentials {
 
   const Settings& settings() const { return settings_; }
   // For a handshake that begins now. Reads the files again if the last time was a second ago. Files
-  // that cannot be used are logged, and the earlier ones stay in use. The list of revoked keys and
+  // that cannot be used are logged, and the earlier ones stay in use. The lists of keys and
   // the other files do not hold each other up.
   std::shared_ptr<const Context> For(Role role, const env::Executor& caller);
   // The files that the contexts were made of.

@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/env/log_limit.h"
 #include "src/env/timer.h"
+#include "src/net/tls/admitted.h"
 #include "src/net/tls/connection.h"
 #include "src/net/tls/credentials.h"
 #include "src/net/tls/expiry.h"
@@ -18,9 +19,18 @@
 namespace cairn::tls {
 namespace {
 
-constexpr std::string_view kRefusedCertificate = "refused a certificate";
-constexpr std::string_view kWrongSource =
-    "accepted a certificate that etcd would refuse; set the flag to false to refuse it, or to true";
+constexpr char kSourceFlag[] = "--peer-skip-client-san-verification";
+
+// A member serves with the certificate with which it dials, unless it has a second one. So one that no
+// server could use is a client's. etcd admits it, and with it each client of a shared CA.
+bool IsMereClient(const Settings& settings, const X509* certificate) {
+  if (!settings.client_cert_file.empty() || !settings.allowed_common_names.empty() ||
+      !settings.allowed_host_names.empty())
+    return false;
+  // The check of the chain has decoded the extensions, so this changes nothing.
+  const uint32_t usages = X509_get_extended_key_usage(const_cast<X509*>(certificate));
+  return !NamesHosts(certificate) || (usages & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0;
+}
 
 env::Address Inner(const env::Address& address) { return {address.text.substr(kPrefix.size())}; }
 
@@ -56,6 +66,7 @@ class SecureStream final : public env::Stream {
   std::string PeerSubject() const override { return connection_->PeerSubject(); }
   bool IsEncrypted() const override { return true; }
   bool PeerHasClosed() const override { return connection_->PeerHasClosed(); }
+  const X509* PeerCertificate() const { return connection_->PeerCertificate(); }
 
  private:
   Shared& shared_;
@@ -122,28 +133,34 @@ class SecureListener final : public env::Listener {
     });
   }
 
-  // A warning does not keep the connection waiting for a name server.
   void CheckSource(uint64_t id) {
     const Connection& connection = *handshakes_.at(id).connection;
     const X509* certificate = connection.PeerCertificate();
     const std::string from = connection.PeerName();
-    const WrongSource rule = credentials_.settings().wrong_source;
-    if (rule == WrongSource::kAccept || certificate == nullptr || from.starts_with("unix:")) {
+    const Settings& settings = credentials_.settings();
+    if (settings.wrong_source == WrongSource::kAccept || certificate == nullptr ||
+        from.starts_with("unix:")) {
       return HandOver(id);
     }
+    if (IsMereClient(settings, certificate)) {
+      Warn(from, {SubjectOf(certificate),
+                  "it is a client's, because it names no host or lacks serverAuth; if it is a "
+                  "member's, name it in --peer-cert-allowed-cn",
+                  kSourceFlag});
+      return Drop(Take(id));
+    }
     const std::string address = HostOf({from});
-    const bool refuses = rule == WrongSource::kRefuse;
     Refusal refusal{SubjectOf(certificate),
-                    "it is shown from " + address + ", but " + WhomItIsFor(certificate),
-                    "--peer-skip-client-san-verification"};
+                    "it is shown from " + address + ", but " + WhomItIsFor(certificate) +
+                        "; add that address to it, or set the flag to true",
+                    kSourceFlag};
     handshakes_.at(id).looking_up = true;
     sources_.Check(certificate, address,
-                   lifetime_.Guard([this, id, from, refuses, why = std::move(refusal)](bool fits) {
-                     if (!fits) Warn(refuses ? kRefusedCertificate : kWrongSource, from, why);
-                     if (!refuses || !handshakes_.contains(id)) return;
+                   lifetime_.Guard([this, id, from, why = std::move(refusal)](bool fits) {
+                     if (!fits) Warn(from, why);
+                     if (!handshakes_.contains(id)) return;
                      fits ? HandOver(id) : Drop(Take(id));
                    }));
-    if (!refuses) HandOver(id);
   }
 
   void HandOver(uint64_t id) {
@@ -164,7 +181,7 @@ class SecureListener final : public env::Listener {
     std::unique_ptr<Connection> connection = Take(id);
     if (why.code() == StatusCode::kCancelled) return Drop(std::move(connection));
     if (why.code() == StatusCode::kUnauthenticated) {
-      Warn(kRefusedCertificate, connection->PeerName(), connection->refusal());
+      Warn(connection->PeerName(), connection->refusal());
     } else if (const auto left_out = other_limit_.Allow(shared_.executor.Now())) {
       log::Warn("refused a connection", {{"remote-addr", connection->PeerName()},
                                          {"listener", inner_->BoundTo().text},
@@ -174,23 +191,20 @@ class SecureListener final : public env::Listener {
     Drop(std::move(connection));
   }
 
-  void Warn(std::string_view message, const std::string& from, const Refusal& refusal) {
-    if (message == kRefusedCertificate) {
-      audit::Write(audit::Kind::kRefusal, {.service = "tls",
-                                           .call = "Handshake",
-                                           .certificate = refusal.subject,
-                                           .peer = from,
-                                           .target = inner_->BoundTo().text,
-                                           .error = refusal.reason});
-    }
-    env::LogLimit& limit = message == kWrongSource ? source_limit_ : certificate_limit_;
-    if (const auto left_out = limit.Allow(shared_.executor.Now())) {
-      log::Warn(message, {{"remote-addr", from},
-                          {"listener", inner_->BoundTo().text},
-                          {"subject", refusal.subject},
-                          {"reason", refusal.reason},
-                          {"flag", refusal.flag},
-                          {"left-out", *left_out}});
+  void Warn(const std::string& from, const Refusal& refusal) {
+    audit::Write(audit::Kind::kRefusal, {.service = "tls",
+                                         .call = "Handshake",
+                                         .certificate = refusal.subject,
+                                         .peer = from,
+                                         .target = inner_->BoundTo().text,
+                                         .error = refusal.reason});
+    if (const auto left_out = certificate_limit_.Allow(shared_.executor.Now())) {
+      log::Warn("refused a certificate", {{"remote-addr", from},
+                                          {"listener", inner_->BoundTo().text},
+                                          {"subject", refusal.subject},
+                                          {"reason", refusal.reason},
+                                          {"flag", refusal.flag},
+                                          {"left-out", *left_out}});
     }
   }
 
@@ -203,7 +217,6 @@ class SecureListener final : public env::Listener {
   std::map<uint64_t, Handshake> handshakes_;  // the oldest first
   uint64_t last_id_ = 0;
   env::LogLimit certificate_limit_;
-  env::LogLimit source_limit_;
   env::LogLimit other_limit_;
   Lifetime lifetime_;
 };
@@ -271,6 +284,12 @@ Result<std::unique_ptr<env::Network>> Wrap(const env::Env& env, const Settings& 
   if (!credentials.ok()) return credentials.status();
   return std::unique_ptr<env::Network>(
       std::make_unique<SecureNetwork>(env, *std::move(credentials), limits, resolver));
+}
+
+std::string PeerHolderId(const env::Stream& stream) {
+  const auto* const secure = dynamic_cast<const SecureStream*>(&stream);
+  const X509* const certificate = secure != nullptr ? secure->PeerCertificate() : nullptr;
+  return certificate != nullptr ? HolderIdOf(certificate) : "";
 }
 
 std::unique_ptr<env::Network> WrapLike(const env::Network& first, const env::Env& env,

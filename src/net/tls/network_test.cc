@@ -145,7 +145,7 @@ struct AuditCounter final : audit::Sink {
 TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
   AuditCounter audited;
   const std::vector<std::pair<std::vector<std::string>, bool>> cases = {
-      {{}, true},
+      {{}, false},
       {{"127.0.0.1"}, true},
       {{"10.0.0.1"}, false},
       {{"10.0.0.1", "there.example", "here.example"}, true},
@@ -156,8 +156,8 @@ TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
   for (const auto& [hosts, fits] : cases) {
     Save("client",
          MakeCertificate({.common_name = "m", .hosts = hosts, .ends_in = kDay}, &authority_));
-    for (const WrongSource rule :
-         {WrongSource::kAccept, WrongSource::kWarn, WrongSource::kRefuse}) {
+    const char* const why = hosts.empty() ? "it is a client's" : "shown from 127.0.0.1";
+    for (const WrongSource rule : {WrongSource::kAccept, WrongSource::kRefuse}) {
       SCOPED_TRACE(testing::PrintToString(hosts) + std::to_string(static_cast<int>(rule)));
       server_ = {};
       client_ = {};
@@ -170,8 +170,7 @@ TEST_F(TlsTest, TheSourceOfAConnectionIsComparedWithItsCertificate) {
       client_.Send();
       if (!fits && rule != WrongSource::kAccept) {
         ASSERT_TRUE(Until([&] { return !log_.empty(); }));
-        EXPECT_THAT(log_,
-                    AllOf(HasSubstr("shown from 127.0.0.1"), HasSubstr("--peer-skip-client")));
+        EXPECT_THAT(log_, AllOf(HasSubstr(why), HasSubstr("--peer-skip-client")));
       }
       const bool refused = !fits && rule == WrongSource::kRefuse;
       ASSERT_TRUE(Until([&] { return refused ? client_.closed : server_.data == "early"; }));

@@ -156,8 +156,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"peer-crl-file", kPath, "", kPeerTls, "revoked certificates of members, in PEM or DER format"},
     {"peer-key-file", kPath, "", kPeerTls, "private key for --peer-cert-file"},
     {"peer-skip-client-san-verification", kBool, "false", kPeerTls,
-     "whether a member may connect from an address that its certificate is not for; unless this is "
-     "given, it may, with a warning"},
+     "admit a member from an address that its certificate is not for, as behind NAT, or with a "
+     "certificate that only a client could use"},
     {"peer-trusted-ca-file", kPath, "", kPeerTls,
      "members must show a certificate from one of the CAs in this file"},
     {"pre-vote", kBool, "true", kElections,

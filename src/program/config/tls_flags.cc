@@ -61,7 +61,6 @@ void UseOwnCertificate(const Config& config, int64_t years, tls::Settings* setti
   }
 }
 
-// Without the flag etcd refuses. Version 0.2.0 did not look, and its clusters must go on running.
 tls::WrongSource ReadWrongSource(const FlagValues& values) {
   for (const std::string_view flag :
        {"peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification"}) {
@@ -69,7 +68,7 @@ tls::WrongSource ReadWrongSource(const FlagValues& values) {
     const bool skip = ParseBool(values.Get(flag)).value_or(false);
     return skip ? tls::WrongSource::kAccept : tls::WrongSource::kRefuse;
   }
-  return tls::WrongSource::kWarn;
+  return tls::WrongSource::kRefuse;
 }
 
 Result<tls::Settings> ReadNetwork(const FlagValues& values, bool peers, const Config& config) {

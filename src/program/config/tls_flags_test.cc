@@ -44,9 +44,9 @@ TEST(TlsFlags, ClientsAndPeersHaveSeparateSettings) {
   EXPECT_EQ(config->listen_client_urls[0].ToAddress().text, "tls:127.0.0.1:1");
 }
 
-TEST(TlsFlags, AWrongSourceIsRefusedOnlyIfTheFlagSaysSo) {
+TEST(TlsFlags, AWrongSourceIsRefusedUnlessTheFlagSaysOtherwise) {
   const auto rule = [](const std::string& flag) { return Make({flag})->peer_tls.wrong_source; };
-  EXPECT_EQ(rule("--name=m"), tls::WrongSource::kWarn);
+  EXPECT_EQ(rule("--name=m"), tls::WrongSource::kRefuse);
   EXPECT_EQ(rule("--peer-skip-client-san-verification=false"), tls::WrongSource::kRefuse);
   EXPECT_EQ(rule("--experimental-peer-skip-client-san-verification"), tls::WrongSource::kAccept);
 }

@@ -77,6 +77,20 @@ Printed CreateCertificate(RootClient& cluster, const Invocation& call, const cli
          (is_new ? ", and its key to " : ", for the key in ") + key_path + "\n";
 }
 
+Printed RecordCertificate(RootClient& cluster, const Invocation& call, const client::Identity&) {
+  env::posix::PosixFileSystem files;
+  const Result<std::string> text = env::ReadWholeFile(files, call.operands[0]);
+  if (!text.ok()) return text;
+  // The file may have the private key too, which must stay here.
+  pki::RecordRequest request{"", call.Get("node")};
+  for (const Authority& each : AuthoritiesIn(*text)) request.certificate += each.pem;
+  if (request.certificate.empty())
+    return Invalid(call.operands[0] + " has no certificate in PEM format");
+  const auto made = WithUpgradeAdvice(cluster.Tell(pki::kRecordCall, request));
+  if (!made.ok()) return made.status();
+  return "recorded the certificate " + made->id + " of " + monitor::Printable(made->user) + "\n";
+}
+
 // The operand, if there is one, must equal that field.
 Result<client::Listing> Certificates(RootClient& cluster, const Invocation& call,
                                      std::string pki::UserCertificate::*field) {
@@ -163,6 +177,8 @@ frontend::Command CertCommand() {
 come from `cairn init`. The private key never leaves this machine. See docs/operating/users.md.)",
       {{"create", "[USER]", "write USER.pem, and USER.key unless that exists",
         AsAnyUser<CreateCertificate>},
+       {"record", "FILE", "admit a certificate that was signed by hand; needs the role root",
+        AsAnyUser<RecordCertificate>},
        {"ls", "[USER]", "list the certificates that are valid", AsAnyUser<ListCertificates>},
        {"status", "ID", "show one", AsAnyUser<ShowCertificate>},
        {"rm|revoke", "ID", "revoke a certificate, and close its connections",
@@ -173,6 +189,7 @@ come from `cairn init`. The private key never leaves this machine. See docs/oper
          {"lifetime", "TIME",
           "such as 12h or 30d; default: certificate-lifetime, which only the role root may "
           "exceed"}}},
+       {"record", {{"node", "NAME", "the data node or worker whose certificate it is"}}},
        {"ls status", {client::kJsonFlag}},
        {"rm", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},

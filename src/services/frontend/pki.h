@@ -1,6 +1,6 @@
 // What members and nodes share about the certificates of a cluster from `cairn init`.
 //
-// The CAs, the one of them that signs, and the revoked keys together have an *edition*, a number that
+// The CAs, the one of them that signs, and the lists of keys together have an *edition*, a number that
 // rises with each change. A node keeps up with it through the client port of one member:
 //
 //   1. kEditionCall, every two seconds.
@@ -55,9 +55,11 @@ struct NodeUpdate {
   uint64_t edition = 0;
   NodeFiles files;
   std::string revoked, peer_revoked;  // ca.pem.revoked and peer-ca.pem.revoked
+  std::string peer_admitted = {};     // peer-ca.pem.admitted; empty: there is no such list
 };
 void Fields(auto& io, Is<NodeUpdate> auto& v) {
   io.Tail(!v.files.certificate.empty(), v.edition, v.files, v.revoked, v.peer_revoked);
+  io.Tail(!v.peer_admitted.empty(), v.peer_admitted);
   io.SkipRest();
 }
 

@@ -7,6 +7,7 @@
 #include "src/base/log.h"
 #include "src/base/rotation.h"
 #include "src/env/worker.h"
+#include "src/net/tls/admitted.h"
 #include "src/net/tls/host_names.h"
 #include "src/net/tls/keys.h"
 #include "src/net/tls/network.h"
@@ -29,6 +30,12 @@ Status SaveUpdate(env::FileSystem& files, const std::string& folder,
     const std::string path = folder + name + ".revoked";
     if (update.edition == 0 || (list->empty() && !files.Exists(path))) continue;
     if (Status s = env::ReplaceFile(files, path, *list); !s.ok()) return s;
+  }
+  const std::string admitted = tls::AdmittedPath(folder + "/peer-ca.pem");
+  if (!update.peer_admitted.empty()) {
+    if (Status s = env::ReplaceFile(files, admitted, update.peer_admitted); !s.ok()) return s;
+  } else if (files.Exists(admitted)) {  // the cluster was restored from a time without the list
+    if (Status s = files.Remove(admitted); !s.ok()) return s;
   }
   return pki::Save(files, folder, update.files);
 }

@@ -5,6 +5,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/objects/calls.h"
+#include "src/services/pki/recorded_keys.h"
 
 namespace cairn::pki {
 namespace {
@@ -124,7 +125,10 @@ Reply<Standing> TellStanding(Parts& parts, const Incoming<kStandingCall>& call) 
   const NodeId asker = call.request;
   if (!parts.HasState()) co_return Status(StatusCode::kUnavailable, "this member does not serve");
   Standing standing{parts.host.self(), parts.cluster().Removed(asker)};
-  if (parts.cluster().Find(asker)) standing.bulletin = trust::BulletinOf(parts.Stored());
+  if (parts.cluster().Find(asker)) {
+    standing.bulletin = trust::BulletinOf(parts.Stored());
+    standing.admitted = AdmittedBy(parts.Stored());
+  }
   if (standing.bulletin && standing.bulletin->replacement) {
     std::erase_if(standing.bulletin->replacement->sealed,
                   [&](const auto& entry) { return entry.first != asker; });

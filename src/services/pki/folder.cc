@@ -1,6 +1,8 @@
 #include "src/services/pki/folder.h"
 
 #include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/net/tls/admitted.h"
 #include "src/net/tls/keys.h"
 
 namespace cairn::pki {
@@ -13,6 +15,19 @@ constexpr int64_t kClockSlackSeconds = 86'400;
 constexpr char kChainFile[] = "ca.chain.pem";
 // So clients keep working through this many replacements.
 constexpr size_t kLongestChain = 4;
+// An Admitted and the Newcomers. WriteAdmitted makes the lists that TLS reads of them.
+constexpr char kAdmittedFile[] = "admitted";
+constexpr char kNewcomersFile[] = "newcomers";
+// The id of the member that has last published the keys.
+constexpr char kOwnerFile[] = "owner";
+// Before the names of keys that ReplaceUsedKeys has replaced.
+constexpr char kEarlier[] = "earlier-";
+
+std::string LinesOf(const trust::Names& keys) {
+  std::string text;
+  for (const std::string& key : keys) text += key + "\n";
+  return text;
+}
 
 std::vector<std::string> CertificatesIn(const std::string& text) {
   constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
@@ -60,6 +75,12 @@ Status Folder::Write(const std::string& name, const std::string& contents) const
 Status Folder::Update(const std::string& name, const std::string& contents) const {
   const Result<std::string> found = Read(name);
   return found.ok() && *found == contents ? OkStatus() : Write(name, contents);
+}
+
+Status Folder::Discard(const std::string& name) const {
+  if (!files_.Exists(PathOf(name))) return OkStatus();
+  const Status removed = files_.Remove(PathOf(name));
+  return removed.ok() ? files_.SyncDirectory(path_) : removed;
 }
 
 Result<std::string> Folder::Key(const std::string& name) const {
@@ -117,7 +138,7 @@ Result<Admission> Folder::Authorities() const {
 
 Status Folder::Install(const Admission& admission) const {
   const trust::Bulletin bulletin = admission.bulletin.value_or(trust::Bulletin());
-  if (Status s = WriteKeyLists(bulletin); !s.ok()) return s;
+  if (Status s = WriteKeyLists(bulletin, admission.admitted); !s.ok()) return s;
   if (Status s = Keep({bulletin.cluster, bulletin.edition, false, ""}); !s.ok()) return s;
   for (const auto& [name, text] :
        {std::pair("ca.key", &admission.key), std::pair("peer-ca.key", &admission.peer_key),
@@ -158,7 +179,7 @@ Status Folder::Renew(const std::vector<std::string>& hosts, int64_t lifetime_sec
     if (const auto chain = Read(kChainFile); name == "member" && chain.ok()) *made += *chain;
     if (Status s = Write(name + ".pem", *made); !s.ok()) return s;
   }
-  return OkStatus();
+  return WriteAdmitted();
 }
 
 Result<NodeFiles> Folder::SignNode(const tls::Signed& node) const {
@@ -194,14 +215,38 @@ Status Folder::ReplaceUsedKeys() const {
   if (!old.ok()) return old.status();
   // A crash before the end loses this. The status then asks for new CAs without need.
   state.formerly = tls::KeyId(*old);
-  for (const char* name : {"member.key", "peer.key"}) {
+  for (const std::string name : {"member.key", "peer.key"}) {
+    const Result<std::string> earlier = Read(name);
+    if (earlier.ok() && !files_.Exists(PathOf(kEarlier + name))) {
+      if (Status s = Write(kEarlier + name, *earlier); !s.ok()) return s;
+    }
     if (Status s = Write(name, tls::MakeKey()); !s.ok()) return s;
   }
   state.used = false;
   return Keep(state);
 }
 
-Result<Holdings> Folder::TakeUp(const Issuing& own) const {
+Status Folder::RestoreKeysOf(NodeId self) const {
+  const Result<std::string> owner = Read(kOwnerFile);
+  if (!owner.ok() || *owner != log::Hex(self.value)) return OkStatus();
+  for (const std::string name : {"member.key", "peer.key"}) {
+    const Result<std::string> earlier = Read(kEarlier + name);
+    if (earlier.status().code() == StatusCode::kNotFound) continue;
+    if (Status s = earlier.ok() ? Update(name, *earlier) : earlier.status(); !s.ok()) return s;
+    FolderState state = State();
+    state.used = true;
+    state.formerly.clear();
+    if (Status s = Keep(state); !s.ok()) return s;
+  }
+  return OkStatus();
+}
+
+Result<Holdings> Folder::TakeUp(NodeId self, const Issuing& own) const {
+  // In this order, or a crash could give a new member the revoked keys of its predecessor.
+  for (const std::string name : {"member.key", "peer.key"}) {
+    if (Status s = Discard(kEarlier + name); !s.ok()) return s;
+  }
+  if (Status s = Update(kOwnerFile, log::Hex(self.value)); !s.ok()) return s;
   Holdings holdings{.state = State(), .keys = {}, .authorities = {}};
   if (!std::exchange(holdings.state.used, true)) {
     // Release 0.4.0 kept join tokens there, with the node tokens that they had given out.
@@ -306,22 +351,55 @@ Status Folder::FollowPhase(const trust::Replacement& replacement, NodeId self,
   return Update("peer-ca.pem", trusted.peer_ca);
 }
 
-Status Folder::WriteKeyLists(const trust::Bulletin& bulletin) const {
-  const auto lines = [](const trust::Names& keys) {
-    std::string text;
-    for (const std::string& key : keys) text += key + "\n";
-    return text;
-  };
-  if (Status s = Update("ca.pem.revoked", lines(bulletin.revoked)); !s.ok()) return s;
-  if (Status s = Update("peer-ca.pem.revoked", lines(bulletin.peer_revoked)); !s.ok()) return s;
-  return Update("peer-ca.pem.kept", lines(bulletin.peer_kept()));
+Status Folder::WriteKeyLists(const trust::Bulletin& bulletin,
+                             const std::optional<Admitted>& admitted) const {
+  if (Status s = Update("ca.pem.revoked", LinesOf(bulletin.revoked)); !s.ok()) return s;
+  if (Status s = Update("peer-ca.pem.revoked", LinesOf(bulletin.peer_revoked)); !s.ok()) return s;
+  if (Status s = Update("peer-ca.pem.kept", LinesOf(bulletin.peer_kept())); !s.ok()) return s;
+  const Status kept =
+      admitted ? Update(kAdmittedFile, codec::Encode(*admitted)) : Discard(kAdmittedFile);
+  return kept.ok() ? WriteAdmitted() : kept;
 }
 
-Status Folder::Follow(const trust::Bulletin& bulletin, NodeId self, const Issuing& own) const {
+// The member always admits its own keys. So its root gets in whatever a restore has done to the record.
+Status Folder::WriteAdmitted() const {
+  const std::string of_clients = tls::AdmittedPath("ca.pem");
+  const std::string of_peers = tls::AdmittedPath("peer-ca.pem");
+  const Result<std::string> bytes = Read(kAdmittedFile);
+  if (bytes.status().code() == StatusCode::kNotFound) {
+    const Status discarded = Discard(of_clients);
+    return discarded.ok() ? Discard(of_peers) : discarded;
+  }
+  if (!bytes.ok()) return bytes.status();
+  std::optional<Admitted> admitted = codec::Parse<Admitted>(*bytes);
+  if (!admitted) return Invalid(PathOf(kAdmittedFile) + " is damaged; copy it from another member");
+  for (const std::string name : {"member", "peer", "root"}) {
+    const Result<std::string> key = Read(name + ".key");
+    if (!key.ok()) continue;
+    (name == "peer" ? admitted->peers : admitted->clients)
+        .insert(tls::HolderId(tls::KeyId(*key), name == "root" ? "root" : kMemberName));
+  }
+  for (const auto& [id, holder] : ReadNewcomers()) admitted->peers.insert(holder);
+  const Status written = Update(of_clients, LinesOf(admitted->clients));
+  return written.ok() ? Update(of_peers, LinesOf(admitted->peers)) : written;
+}
+
+Newcomers Folder::ReadNewcomers() const {
+  const Result<std::string> bytes = Read(kNewcomersFile);
+  return codec::Parse<Newcomers>(bytes.ok() ? *bytes : "").value_or(Newcomers());
+}
+
+Status Folder::Welcome(const Newcomers& newcomers) const {
+  const Status kept = Update(kNewcomersFile, codec::Encode(newcomers));
+  return kept.ok() ? WriteAdmitted() : kept;
+}
+
+Status Folder::Follow(const trust::Bulletin& bulletin, const std::optional<Admitted>& admitted,
+                      NodeId self, const Issuing& own) const {
   FolderState state = State();
   if (std::exchange(state.cluster, bulletin.cluster) != bulletin.cluster) state.edition = 0;
   if (bulletin.edition <= state.edition) return OkStatus();
-  if (Status s = WriteKeyLists(bulletin); !s.ok()) return s;
+  if (Status s = WriteKeyLists(bulletin, admitted); !s.ok()) return s;
   if (bulletin.replacement && bulletin.replacement->since > state.edition) {
     if (Status s = FollowPhase(*bulletin.replacement, self, own); !s.ok()) return s;
   }

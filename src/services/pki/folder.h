@@ -18,8 +18,8 @@
 
 namespace cairn::pki {
 
-// The peer port takes only this common name.
-inline constexpr char kMemberName[] = "cairn:member";
+// The tls::HolderId of each member whose keys the record lacks.
+using Newcomers = std::map<NodeId, std::string>;
 
 // What a member's own certificates say.
 struct Issuing {
@@ -66,7 +66,7 @@ class Folder {
   // Stores those that a new member has got.
   Status Install(const Admission& admission) const;
 
-  // Writes member.pem, peer.pem and root.pem.
+  // Writes member.pem, peer.pem and root.pem, and has this member admit them.
   Status Renew(const std::vector<std::string>& hosts, int64_t lifetime_seconds) const;
   Result<NodeFiles> SignNode(const tls::Signed& node) const;
   // Only a client can use the certificate.
@@ -78,14 +78,23 @@ class Folder {
   // For a member that starts without data. It may come back under another id, and the removal of the old
   // one revokes its keys. So it gets new ones, except root.key, which waits for TakeUp.
   Status ReplaceUsedKeys() const;
+  // For a member that starts with data. If that was only missing for a while, the cluster knows no other
+  // keys than the earlier ones, so this brings them back.
+  Status RestoreKeysOf(NodeId self) const;
   // For a member of the cluster, before it publishes its keys.
-  Result<Holdings> TakeUp(const Issuing& own) const;
+  Result<Holdings> TakeUp(NodeId self, const Issuing& own) const;
+
+  // This member admits them beside those of the record.
+  Newcomers ReadNewcomers() const;
+  Status Welcome(const Newcomers& newcomers) const;
 
   // Makes two new CAs, and keeps nothing of them. `recipients` are the members' public keys.
   Result<trust::Replacement> MakeSuccessors(const std::map<NodeId, std::string>& recipients,
                                             const std::string& label) const;
   // Makes the files say what the bulletin says. After an error or a crash, call it again.
-  Status Follow(const trust::Bulletin& bulletin, NodeId self, const Issuing& own) const;
+  // Without `admitted`, a signature of the CAs is enough to get in.
+  Status Follow(const trust::Bulletin& bulletin, const std::optional<Admitted>& admitted,
+                NodeId self, const Issuing& own) const;
   // Empty if the file is missing or damaged. Follow then does everything again.
   FolderState State() const;
   Status ForgetEdition() const;
@@ -99,7 +108,10 @@ class Folder {
   Result<trust::Authorities> Unseal(const trust::Replacement& replacement, NodeId self) const;
   Status SignWith(const trust::Replacement& replacement, const trust::Authorities& keys) const;
   Status FollowPhase(const trust::Replacement& replacement, NodeId self, const Issuing& own) const;
-  Status WriteKeyLists(const trust::Bulletin& bulletin) const;
+  Status WriteKeyLists(const trust::Bulletin& bulletin,
+                       const std::optional<Admitted>& admitted) const;
+  Status WriteAdmitted() const;
+  Status Discard(const std::string& name) const;
 
   env::FileSystem& files_;
   const std::string path_;

@@ -30,7 +30,7 @@ class FolderTest : public ::testing::Test {
   Status Follow(uint64_t edition, Phase phase, const trust::Names& revoked = {}) {
     next_.phase = phase;
     next_.since = edition;
-    return folder_.Follow({kCluster, edition, revoked, {}, next_}, kSelf, own_);
+    return folder_.Follow({kCluster, edition, revoked, {}, next_}, std::nullopt, kSelf, own_);
   }
   bool SignsWithNext() {
     return tls::ReadSigned(Text("root.pem"), next_.next.ca) &&
@@ -91,18 +91,30 @@ TEST_F(FolderTest, AnotherKeyOpensNothingButStillLearnsWhatIsRevoked) {
   EXPECT_EQ(folder_.State().edition, 0U);
 }
 
+TEST_F(FolderTest, AMemberGetsItsKeysBackWithItsDataButNotWithANewId) {
+  const trust::MemberKeys first = folder_.TakeUp(kSelf, own_)->keys;
+  ASSERT_TRUE(folder_.ReplaceUsedKeys().ok() && folder_.RestoreKeysOf(kSelf).ok());
+  EXPECT_EQ(folder_.TakeUp(kSelf, own_)->keys, first);
+  const NodeId next(kSelf.value + 1);
+  ASSERT_TRUE(folder_.ReplaceUsedKeys().ok() && folder_.RestoreKeysOf(next).ok());
+  const trust::MemberKeys second = folder_.TakeUp(next, own_)->keys;
+  EXPECT_NE(second.peer, first.peer);
+  ASSERT_TRUE(folder_.RestoreKeysOf(next).ok());
+  EXPECT_EQ(folder_.TakeUp(next, own_)->keys, second);
+}
+
 TEST_F(FolderTest, AMemberWithoutDataGetsNewKeysButRootsOnlyOnceItIsBack) {
   const std::string admitted = Text("peer.key");
   ASSERT_TRUE(folder_.ReplaceUsedKeys().ok());
   EXPECT_EQ(Text("peer.key"), admitted) << "its first start";
-  const trust::MemberKeys first = folder_.TakeUp(own_)->keys;
+  const trust::MemberKeys first = folder_.TakeUp(kSelf, own_)->keys;
   for (int start = 0; start < 2; ++start) ASSERT_TRUE(folder_.ReplaceUsedKeys().ok());
   EXPECT_EQ(tls::KeyId(Text("root.key")), first.root);
-  const Holdings second = *folder_.TakeUp(own_);
+  const Holdings second = *folder_.TakeUp(kSelf, own_);
   EXPECT_EQ(second.state.formerly, first.peer);
   EXPECT_TRUE(second.keys.peer != first.peer && second.keys.member != first.member &&
               second.keys.root != first.root);
-  EXPECT_EQ(folder_.TakeUp(own_)->keys, second.keys);
+  EXPECT_EQ(folder_.TakeUp(kSelf, own_)->keys, second.keys);
   ASSERT_TRUE(folder_.ReplaceUsedKeys().ok());
   EXPECT_EQ(folder_.State().formerly, second.keys.peer);
 }

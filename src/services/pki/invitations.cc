@@ -12,6 +12,7 @@
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/objects/calls.h"
 #include "src/services/pki/node_certificates.h"
+#include "src/services/pki/recorded_keys.h"
 
 namespace cairn::pki {
 namespace {
@@ -166,7 +167,11 @@ class Admitter {
     if (!admitted.ok()) co_return admitted.status();
     admission->lifetime_seconds = parts_.own.lifetime;
     // Release 0.4.0 sends no such key, and would not understand the answer.
-    if (!applicant_.root_key.empty()) admission->bulletin = trust::BulletinOf(*admitted);
+    if (!applicant_.root_key.empty()) {
+      admission->bulletin = trust::BulletinOf(*admitted);
+      admission->admitted = AdmittedBy(*admitted);
+    }
+    co_await AwaitAdmitted(parts_, *admitted);
     co_return admission;
   }
 
@@ -188,6 +193,7 @@ class Admitter {
     const trust::AdmitNode admit{hash_, *encrypted, node};
     const Result<trust::Record> admitted = co_await parts_.Submit(admit);
     if (!admitted.ok()) co_return admitted.status();
+    co_await AwaitAdmitted(parts_, *admitted);
     co_return Own(*admitted);
   }
 

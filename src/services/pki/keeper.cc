@@ -23,6 +23,8 @@ struct Trouble {
 };
 constexpr Trouble kExposed{"ca_keys_exposed", "a removed machine has the keys of the CAs",
                            "docs/operating/certificates.md#removed-machines"};
+constexpr Trouble kUnrecorded{"keys_unrecorded", "the cluster admits keys that it has not recorded",
+                              "docs/operating/certificates.md#certificates-made-by-hand"};
 constexpr Trouble kReplacing{"ca_replacing", "the CAs are being replaced",
                              "docs/operating/certificates.md#replacing-the-cas"};
 constexpr Trouble kBehind{"trust_behind", "a member cannot update its CAs or revoked keys",
@@ -126,12 +128,14 @@ env::Routine<Status> Keeper::FollowRecord() {
       (state_->cluster == cluster && record.edition <= state_->edition))
     co_return OkStatus();
   const trust::Bulletin bulletin = trust::BulletinOf(record);
-  co_return co_await Follow(bulletin);
+  const std::optional<Admitted> admitted = AdmittedBy(record);
+  co_return co_await Follow(bulletin, admitted);
 }
 
-env::Routine<Status> Keeper::Follow(const trust::Bulletin& bulletin) {
+env::Routine<Status> Keeper::Follow(const trust::Bulletin& bulletin,
+                                    const std::optional<Admitted>& admitted) {
   const NodeId self = parts_.host.self();
-  behind_ = co_await parts_.InFolder(&Folder::Follow, bulletin, self, parts_.own);
+  behind_ = co_await parts_.InFolder(&Folder::Follow, bulletin, admitted, self, parts_.own);
   if (!behind_.ok()) co_return behind_;
   const FolderState state = co_await parts_.InFolder(&Folder::State);
   if (bulletin.replacement && bulletin.replacement->since > state_->edition) {
@@ -184,7 +188,7 @@ env::Routine<Status> Keeper::Publish() {
       state_->edition = 0;
     }
     next_inspection_ = parts_.env.executor.Now() + kBetweenInspections;
-    const Result<Holdings> found = co_await parts_.InFolder(&Folder::TakeUp, parts_.own);
+    const Result<Holdings> found = co_await parts_.InFolder(&Folder::TakeUp, self, parts_.own);
     if (!found.ok()) co_return found.status();
     holdings_ = *found;
   }
@@ -218,6 +222,15 @@ void Keeper::NoteProblems() {
                   "See which machines it waits for:", "cairn ca status"));
     return;
   }
+  if (const trust::Names& nodes = keys_.awaited(); !nodes.empty()) {
+    problems_.push_back(ProblemOf(
+        kUnrecorded,
+        "The cluster lacks the key of " + monitor::Listed({nodes.begin(), nodes.end()}) +
+            ". So it still admits every certificate of its CAs, also from a removed member.",
+        "Upgrade and start each, or revoke its token. If you have made its certificate, record "
+        "that:",
+        "cairn cert record FILE --node=" + *nodes.begin()));
+  }
   const trust::Names exposed = trust::Exposed(record, holdings_->authorities);
   if (exposed.empty()) return;
   const std::string names = monitor::Listed({exposed.begin(), exposed.end()});
@@ -225,7 +238,9 @@ void Keeper::NoteProblems() {
       ProblemOf(kExposed,
                 (exposed.size() == 1 ? "The removed member " + names + " has"
                                      : "The removed members " + names + " have") +
-                    " the keys of the CAs. With them, anybody could sign a certificate of root.",
+                    " the keys of the CAs. With them, anybody could " +
+                    (record.only_recorded ? "pose as the cluster to its clients."
+                                          : "sign a certificate of root."),
                 "Replace the CAs. The cluster serves meanwhile:", "cairn ca replace"));
 }
 
@@ -237,7 +252,7 @@ void AddTrustRisks(const cairnpb::Report& report, monitor::Risks* risks) {
   std::set<std::pair<std::string, std::string>> told;
   for (const cairnpb::Member& member : report.members()) {
     for (const cairnpb::Problem& problem : member.machine().trust()) {
-      for (const Trouble* trouble : {&kExposed, &kReplacing, &kBehind}) {
+      for (const Trouble* trouble : {&kExposed, &kUnrecorded, &kReplacing, &kBehind}) {
         // All members tell of those that concern the cluster.
         const std::string subject = trouble == &kBehind ? member.name() : "the CAs";
         if (problem.code() != trouble->code || !told.emplace(trouble->code, subject).second)
@@ -259,7 +274,8 @@ env::Routine<Status> Keeper::AskSilentPeer(background::Job& job) {
   if (!state_ || !parts_.HasState()) co_return OkStatus();
   std::vector<membership::Member> silent;
   for (const transport::PeerStats& peer : parts_.host.peer_stats()) {
-    const auto member = peer.connected ? std::nullopt : parts_.cluster().Find(peer.peer);
+    const bool heard = peer.connected && parts_.HasLeader();
+    const auto member = heard ? std::nullopt : parts_.cluster().Find(peer.peer);
     if (member && !member->client_urls.empty()) silent.push_back(*member);
   }
   if (silent.empty()) co_return OkStatus();
@@ -276,7 +292,7 @@ env::Routine<Status> Keeper::AskSilentPeer(background::Job& job) {
   }
   const std::optional<trust::Bulletin>& bulletin = standing->bulletin;
   if (!bulletin || bulletin->cluster != cluster) co_return OkStatus();
-  const Status followed = co_await Follow(*bulletin);
+  const Status followed = co_await Follow(*bulletin, standing->admitted);
   if (!followed.ok() && warnings_.Allow(parts_.env.executor.Now())) {
     log::Warn("cannot take the cluster's new CAs; remove this member, and let it join again",
               {{"error", followed}});

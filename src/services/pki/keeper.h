@@ -7,7 +7,8 @@
 //   - ends a phase that waits for nobody.
 //
 // Peers refuse a member whose keys are revoked or whose CAs are gone, so Raft can tell it nothing. It
-// therefore asks each peer that it does not reach on that one's client port.
+// therefore asks each peer that it does not reach on that one's client port. Without a leader it asks
+// them all, because it may itself refuse a leader that has joined while it was off.
 #pragma once
 
 #include <optional>
@@ -18,6 +19,7 @@
 #include "src/cluster/monitor/risks.h"
 #include "src/env/log_limit.h"
 #include "src/services/pki/parts.h"
+#include "src/services/pki/recorded_keys.h"
 
 namespace cairn::pki {
 
@@ -35,7 +37,8 @@ class Keeper {
   env::Routine<Status> RenewIfDue();
   env::Routine<Status> WriteEndpoints();
   env::Routine<Status> FollowRecord();
-  env::Routine<Status> Follow(const trust::Bulletin& bulletin);
+  env::Routine<Status> Follow(const trust::Bulletin& bulletin,
+                              const std::optional<Admitted>& admitted);
 
   env::Routine<Status> KeepRecord(background::Job& job);
   env::Routine<Status> Publish();
@@ -46,6 +49,7 @@ class Keeper {
   env::Routine<std::optional<Standing>> Ask(const std::string& url);
 
   Parts& parts_;
+  RecordedKeys keys_{parts_};
   std::function<void()> removed_;  // null once it has run
   Issuing issued_;
   int64_t renewed_ = 0;  // seconds since 1970

@@ -8,6 +8,7 @@
 #include "src/base/json.h"
 #include "src/base/log.h"
 #include "src/cluster/membership/url.h"
+#include "src/net/tls/admitted.h"
 #include "src/net/tls/key_lists.h"
 #include "src/net/tls/keys.h"
 
@@ -95,11 +96,13 @@ env::Routine<Result<NodeUpdate>> NodeCertificates::CheckIn(const SignedReport& r
   const Result<NodeFiles> files = co_await NoteAndSign(*node, report->certificate);
   if (!files.ok()) co_return files.status();
   if (moves) AnnounceMove(*node, peer);
-  const Result<std::string> revoked = co_await ReadRevoked("ca.pem");
-  const Result<std::string> peer_revoked = co_await ReadRevoked("peer-ca.pem");
+  const Result<std::string> revoked = co_await ReadList(tls::RevokedKeysPath("ca.pem"));
+  const Result<std::string> peer_revoked = co_await ReadList(tls::RevokedKeysPath("peer-ca.pem"));
+  const Result<std::string> admitted = co_await ReadList(tls::AdmittedPath("peer-ca.pem"));
   if (!revoked.ok() || !peer_revoked.ok())
     co_return (revoked.ok() ? peer_revoked : revoked).status();
-  NodeUpdate update{*edition, *files, *revoked, *peer_revoked};
+  if (!admitted.ok()) co_return admitted.status();
+  NodeUpdate update{*edition, *files, *revoked, *peer_revoked, *admitted};
   co_return update;
 }
 
@@ -143,12 +146,21 @@ env::Routine<Result<NodeCertificates::Node>> NodeCertificates::Recognize(
   if (!node) {
     const std::string name = "peer-ca.pem";
     const Result<std::string> trusted = co_await member_.Read(name);
-    const Result<std::string> revoked = co_await ReadRevoked("peer-ca.pem");
+    const Result<std::string> revoked = co_await ReadList(tls::RevokedKeysPath(name));
+    const Result<std::string> admitted = co_await ReadList(tls::AdmittedPath(name));
     if (!trusted.ok() || !revoked.ok())
       co_return trusted.ok() ? revoked.status() : trusted.status();
+    if (!admitted.ok()) co_return admitted.status();
     if (!tls::ReadSigned(certificate, *trusted) || shown->hosts.empty() ||
         absl::StrContains(*revoked, key)) {
       co_return UnknownNode();
+    }
+    if (!admitted->empty() &&
+        !absl::StrContains(*admitted, tls::HolderId(key, shown->common_name))) {
+      co_return Status(
+          StatusCode::kPermissionDenied,
+          "the cluster has not recorded this node's key; join again with a new token, or "
+          "run `cairn cert record FILE` with its certificate");
     }
     node = Node{shown->common_name, "", key, shown->hosts.front()};
   }
@@ -172,8 +184,7 @@ env::Routine<Result<NodeFiles>> NodeCertificates::NoteAndSign(const Node& node,
   co_return co_await member_.Sign(wanted);
 }
 
-env::Routine<Result<std::string>> NodeCertificates::ReadRevoked(const char* authorities) {
-  const std::string name = tls::RevokedKeysPath(authorities);
+env::Routine<Result<std::string>> NodeCertificates::ReadList(std::string name) {
   const Result<std::string> list = co_await member_.Read(name);
   if (list.status().code() == StatusCode::kNotFound) co_return std::string();
   co_return list;

@@ -4,7 +4,7 @@
 // The cluster records each node's key and address, and signs only those. A certificate proves too
 // little: whoever has the key of an old CA could forge one, and have it renewed under the new CA. The
 // record also lets a node catch up that was switched off while the CAs were replaced. A node that has
-// joined under 0.4.0 is recorded at its first call.
+// joined under 0.4.0 is recorded at its first call, if the cluster still admits its key.
 #pragma once
 
 #include <map>
@@ -74,7 +74,7 @@ class NodeCertificates {
   env::Routine<Result<Node>> Recognize(const std::string& certificate);
   env::Routine<Result<NodeFiles>> NoteAndSign(const Node& node, const std::string& certificate);
   // Empty if there is no such list.
-  env::Routine<Result<std::string>> ReadRevoked(const char* authorities);
+  env::Routine<Result<std::string>> ReadList(std::string name);
 
   Member& member_;
 };

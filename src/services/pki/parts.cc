@@ -55,7 +55,7 @@ trust::Command Parts::CommandOf(trust::Change change, auth::Caller caller) {
 }
 
 Result<trust::Record> Parts::Try(const trust::Command& command) {
-  if (Status s = host.group().versions().Check(trust::kTrustRecord); !s.ok())
+  if (Status s = host.group().versions().Check(trust::VersionOf(command.change)); !s.ok())
     return Status(s.code(), s.message());
   return trust::Apply(Stored(), command, {host.group().store(), cluster(), users()});
 }

@@ -19,6 +19,7 @@
 namespace cairn::pki {
 
 inline constexpr char kPeerPort[] = "2380";
+using trust::kMemberName;
 
 enum class Role : uint8_t { kMember, kDataNode, kWorker };
 inline constexpr std::array<std::string_view, 3> kRoleNames = {"member", "data-node", "worker"};
@@ -62,6 +63,14 @@ void Fields(auto& io, Is<Application> auto& v) {
   io.Tail(!v.root_key.empty(), v.member_key, v.root_key);
 }
 
+// Whom the ports admit: entries of tls::AdmittedHolders. These are hashes, so they tell no user's name.
+struct Admitted {
+  trust::Names clients, peers;
+};
+void Fields(auto& io, Is<Admitted> auto& v) {
+  io(trust::AsList(v.clients), trust::AsList(v.peers));
+}
+
 struct Admission {
   NodeFiles files = {};  // without a certificate for a member, which signs its own
   std::string node_token = {};
@@ -69,11 +78,13 @@ struct Admission {
   std::string key = {}, peer_key = {};
   int64_t lifetime_seconds = 0;
   std::optional<trust::Bulletin> bulletin = {};
-  std::string chain = {};  // as in trust::Replacement
+  std::string chain = {};                 // as in trust::Replacement
+  std::optional<Admitted> admitted = {};  // of the bulletin's edition
 };
 void Fields(auto& io, Is<Admission> auto& v) {
   io(v.files, v.node_token, v.key, v.peer_key, v.lifetime_seconds);
   io.Tail(v.bulletin.has_value(), v.bulletin, v.chain);
+  io.Tail(v.admitted.has_value(), v.admitted);
   io.SkipRest();
 }
 
@@ -115,6 +126,18 @@ struct UserCertificate {
 };
 void Fields(auto& io, Is<UserCertificate> auto& v) { io(v.id, v.user, v.until); }
 
+struct RecordRequest {
+  std::string certificate;  // with its intermediates, if it has any
+  std::string node;         // as in trust::HandMade
+};
+void Fields(auto& io, Is<RecordRequest> auto& v) { io(v.certificate, v.node); }
+
+struct LeaveNotice {
+  NodeId member;
+  std::string hash;  // the Fingerprint of a secret
+};
+void Fields(auto& io, Is<LeaveNotice> auto& v) { io(v.member, v.hash); }
+
 struct ReplaceRequest {
   // That of TrustStatus. A replacement begins only if the cluster still has it, so the call may be
   // repeated. If one is under way, the call only adds to the machines that it does not wait for.
@@ -147,9 +170,11 @@ struct Standing {
   bool removed = false;  // the one that asks
   // Only for a member. It has no private keys but those that are encrypted for that one.
   std::optional<trust::Bulletin> bulletin = {};
+  std::optional<Admitted> admitted = {};  // of the bulletin's edition
 };
 void Fields(auto& io, Is<Standing> auto& v) {
   io(v.from, v.removed, v.bulletin);
+  io.Tail(v.admitted.has_value(), v.admitted);
   io.SkipRest();
 }
 
@@ -179,6 +204,10 @@ inline audit::Details DescribeReplace(const ReplaceRequest& wish, const TrustSta
 inline audit::Details DescribeSignUser(const UserRequest& wish, const UserFiles* made) {
   return {.request = "{" + AuditField("user", wish.user) + "," +
                      AuditField("id", made != nullptr ? made->id : "") + "}"};
+}
+inline audit::Details DescribeRecord(const RecordRequest&, const UserCertificate* made) {
+  if (made == nullptr) return {};
+  return {.request = "{" + AuditField("name", made->user) + "," + AuditField("id", made->id) + "}"};
 }
 
 // The answer is the text of a JoinToken.
@@ -216,6 +245,18 @@ inline constexpr frontend::Call<frontend::Empty, std::vector<UserCertificate>> k
 // Takes the id of a UserCertificate.
 inline constexpr frontend::Call<std::string, frontend::Empty> kRevokeCall{
     "/cairnpb.Trust/Revoke", frontend::kOwnerOrRoot, DescribeId, frontend::kByAllMembers};
+inline constexpr frontend::Call<RecordRequest, UserCertificate> kRecordCall{
+    "/cairnpb.Trust/Record", frontend::Permission::kRoot, DescribeRecord, frontend::kByAllMembers};
+
+inline constexpr frontend::Permission kWithSecretOfLeave = frontend::Permission::kAnybody;
+// See trust::AnnounceLeave.
+inline constexpr frontend::Call<LeaveNotice, frontend::Empty> kLeavingCall{
+    "/cairnpb.Trust/Leaving", frontend::Permission::kRoot, frontend::AlwaysChanges,
+    frontend::kByAllMembers};
+// Takes that notice's secret. It also has the member's disks forgotten, and is Unavailable until they are
+// away. It may be repeated.
+inline constexpr frontend::Call<std::string, frontend::Empty> kLeftCall{
+    "/cairnpb.Trust/Left", kWithSecretOfLeave, frontend::WritesOwnLine, frontend::kByAllMembers};
 
 using config::IsHost;
 using config::UrlOf;

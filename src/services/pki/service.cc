@@ -1,6 +1,7 @@
 #include "src/services/pki/service.h"
 
 #include "src/base/invalid.h"
+#include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/cluster/background/report.h"
 #include "src/cluster/datadir/identity.h"
@@ -9,6 +10,7 @@
 #include "src/services/pki/authority_calls.h"
 #include "src/services/pki/check_protocol.h"
 #include "src/services/pki/check_service.h"
+#include "src/services/pki/departures.h"
 #include "src/services/pki/invitations.h"
 #include "src/services/pki/keeper.h"
 #include "src/services/pki/recorded_nodes.h"
@@ -108,6 +110,9 @@ class Authority final : public frontend::Running {
     serve(kSignUserCall, SignUser);
     serve(kCertificatesCall, ListCertificates);
     serve(kRevokeCall, RevokeCertificate);
+    serve(kRecordCall, RecordCertificate);
+    serve(kLeavingCall, NoteLeaving);
+    serve(kLeftCall, NoteLeft);
   }
 
   // Lets the handler run only if there is room. Its errors from the log get etcd's words.
@@ -146,8 +151,18 @@ class Authority final : public frontend::Running {
 void PrepareFolder(const PkiConfig& pki, const std::string& data_dir, const env::Env& env) {
   const Folder folder(env.files, pki.folder);
   const auto log_failure = background::LogFailure("prepare --pki-dir");
-  if (datadir::ReadIdentity(env.files, data_dir).status().code() == StatusCode::kNotFound)
+  const auto found = datadir::ReadIdentity(env.files, data_dir);
+  if (found.ok()) {
+    log_failure(folder.RestoreKeysOf(found->identity.self));
+  } else if (found.status().code() == StatusCode::kNotFound) {
     log_failure(folder.ReplaceUsedKeys());
+    if (!folder.State().formerly.empty()) {
+      log::Warn("this member has lost its data, so it has new keys, which the others still refuse",
+                {{"what-to-do",
+                  "mount its disk; if the data is gone, run `cairn member replace NAME` on another "
+                  "member"}});
+    }
+  }
   Issuing settings = pki.settings;
   if (const auto saved = folder.Read(kHostsFile); saved.ok() && settings.hosts.empty()) {
     for (const std::string_view host : SplitList(*saved)) settings.hosts.emplace_back(host);

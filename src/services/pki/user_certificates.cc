@@ -2,6 +2,9 @@
 
 #include "src/base/invalid.h"
 #include "src/net/tls/keys.h"
+#include "src/net/tls/pem.h"
+#include "src/net/tls/subject.h"
+#include "src/services/pki/recorded_keys.h"
 #include "src/store/auth/signed_on.h"
 
 namespace cairn::pki {
@@ -45,6 +48,20 @@ bool MaySee(Parts& parts, const auth::Caller& caller, const trust::Certificate& 
   return certificate.user == caller.name || parts.users().MayAdminister(caller).ok();
 }
 
+// 0 if that has passed.
+int64_t SecondsLeft(const X509* certificate) {
+  int days = 0, seconds = 0;
+  if (ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) != 1) return 0;
+  return std::max<int64_t>(int64_t{days} * 86'400 + seconds, 0);
+}
+
+// It only finds out which list is meant. Each handshake checks the whole chain.
+bool LeadsTo(const std::string& chain, const std::string& authorities) {
+  const size_t last = chain.rfind("-----BEGIN CERTIFICATE-----");
+  return tls::ReadSigned(chain, authorities) ||
+         (last != std::string::npos && tls::ReadSigned(chain.substr(last), authorities));
+}
+
 }  // namespace
 
 Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
@@ -74,8 +91,37 @@ Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
                                {wish.user, tls::KeyId(*signer), until}};
   const Result<trust::Record> recorded = co_await parts.Submit(certify, call.caller);
   if (!recorded.ok()) co_return recorded.status();
+  co_await AwaitAdmitted(parts, *recorded);
   files->id = CertificateId(certify.key);
   co_return files;
+}
+
+Reply<UserCertificate> RecordCertificate(Parts& parts, const Incoming<kRecordCall>& call) {
+  const RecordRequest& wish = call.request;
+  const tls::CertificatePtr leaf = tls::NextCertificate(tls::ReadFrom(wish.certificate));
+  if (leaf == nullptr) co_return Invalid("this is no certificate in PEM format");
+  const Result<Admission> own = co_await parts.InFolder(&Folder::Authorities);
+  if (!own.ok()) co_return own.status();
+  const bool of_peer_ca = LeadsTo(wish.certificate, own->files.peer_authorities);
+  if (!of_peer_ca && !LeadsTo(wish.certificate, own->files.authorities))
+    co_return Invalid("neither ca.key nor peer-ca.key of this cluster has signed the certificate");
+  if (!of_peer_ca && !wish.node.empty())
+    co_return Invalid("--node needs a certificate that peer-ca.key has signed");
+  const int64_t left = SecondsLeft(leaf.get());
+  if (left == 0) co_return Invalid("the certificate has expired; sign it again");
+  const Result<trust::Record> before = co_await parts.Read();
+  if (!before.ok()) co_return before.status();
+  const std::string key = tls::KeyId(wish.certificate), name = tls::CommonNameOf(leaf.get());
+  const int64_t until = parts.env.executor.UnixNanos() / 1'000'000'000 + left;
+  trust::Change change = trust::NoteHandMade{key, {name, of_peer_ca, wish.node, until}};
+  // A user's certificate must end with its user.
+  if (!of_peer_ca && parts.users().FindUser(name) != nullptr && !before->hand_made.contains(key))
+    change = trust::Certify{key, {name, tls::KeyId(own->key), until}};
+  const Result<trust::Record> recorded = co_await parts.Submit(change, call.caller);
+  if (!recorded.ok()) co_return recorded.status();
+  co_await AwaitAdmitted(parts, *recorded);
+  UserCertificate answer{CertificateId(key), name, until};
+  co_return answer;
 }
 
 Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call) {
@@ -87,6 +133,10 @@ Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const fronten
     if (!each.revoked && each.until > now && MaySee(parts, call.caller, each))
       listed.push_back({CertificateId(key), each.user, each.until});
   }
+  if (parts.users().MayAdminister(call.caller).ok()) {
+    for (const auto& [key, made] : record->hand_made)
+      listed.push_back({CertificateId(key), made.common_name, made.until});
+  }
   std::ranges::sort(
       listed, {}, [](const UserCertificate& one) { return std::tie(one.user, one.until, one.id); });
   co_return listed;
@@ -95,12 +145,16 @@ Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const fronten
 Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call) {
   const Result<trust::Record> record = co_await parts.Read();
   if (!record.ok()) co_return record.status();
-  const auto found = std::ranges::find_if(record->certificates, [&](const auto& entry) {
-    return CertificateId(entry.first) == call.request && MaySee(parts, call.caller, entry.second);
-  });
-  if (found == record->certificates.end())
+  trust::Revoke revoke;
+  for (const auto& [key, each] : record->certificates) {
+    if (CertificateId(key) == call.request && MaySee(parts, call.caller, each)) revoke.key = key;
+  }
+  for (const auto& [key, made] : record->hand_made) {
+    if (CertificateId(key) == call.request && parts.users().MayAdminister(call.caller).ok())
+      revoke.key = key;
+  }
+  if (revoke.key.empty())
     co_return Status(StatusCode::kNotFound, "there is no such certificate; see `cairn cert ls`");
-  const trust::Revoke revoke{found->first};
   const Result<trust::Record> revoked = co_await parts.Submit(revoke, call.caller);
   if (!revoked.ok()) co_return revoked.status();
   co_return frontend::Empty();

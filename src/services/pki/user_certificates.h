@@ -9,5 +9,7 @@ namespace cairn::pki {
 Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call);
 Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call);
 Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call);
+// For one that was made by hand.
+Reply<UserCertificate> RecordCertificate(Parts& parts, const Incoming<kRecordCall>& call);
 
 }  // namespace cairn::pki

@@ -25,10 +25,6 @@ constexpr int64_t kEarliestSeconds = 1'735'689'600;
 constexpr uint64_t kLeastDataBytes = uint64_t{256} << 20, kLeastDiskBytes = uint64_t{128} << 20;
 constexpr char kOrSkip[] = ". If that is intended, give --skip-checks";
 
-bool IsBelow(const std::string& path, const std::string& folder) {
-  return (path + "/").starts_with(folder + "/");
-}
-
 // The name goes at once, so that even a kill leaves a disk's folder empty.
 Status WriteAndSync(env::FileSystem& files, const std::string& folder) {
   const std::string path = folder + "/.cairn-check-" + env::posix::ProcessName();
@@ -41,6 +37,10 @@ Status WriteAndSync(env::FileSystem& files, const std::string& folder) {
 }
 
 }  // namespace
+
+bool IsBelow(const std::string& path, const std::string& folder) {
+  return folder == "/" || (path + "/").starts_with(folder + "/");
+}
 
 Status Checks::OfMachine() {
   if (real_.loop().UnixNanos() / 1'000'000'000 < kEarliestSeconds)

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <list>
 
 #include "proto/cairn/disks.pb.h"
@@ -22,6 +23,7 @@
 #include "src/services/frontend/status_calls.h"
 #include "src/services/members/member_command.h"
 #include "src/services/objects/disk_command.h"
+#include "src/services/setup/checks.h"
 #include "src/services/setup/installation.h"
 #include "src/services/setup/member_calls.h"
 
@@ -32,6 +34,8 @@ using DiskInReport = cairnpb::Objects::Disk;
 using frontend::Say;
 
 constexpr env::Duration kTimeoutToLeave = env::seconds(15);
+// The cluster takes a disk for away after 5 s of silence, and refuses to forget it until then.
+constexpr int kSecondsUntilAway = 60;
 constexpr char kOrForce[] = ". If the cluster is gone for good, give --force";
 
 // A member, data node or worker of this machine, as far as its files tell.
@@ -126,6 +130,7 @@ class Departure {
       if (Status s = Delete(part, kept); !s.ok()) return s;
     }
     if (Status s = Erase(marker_); !s.ok()) return s;
+    if (farewell_) SayFarewell(*farewell_);
     for (const std::string_view disk : kept) {
       if (disk.empty()) continue;
       Say("Kept " + std::string(disk) +
@@ -137,6 +142,13 @@ class Departure {
   }
 
  private:
+  // What the last call needs, which comes after the files are gone.
+  struct Farewell {
+    std::string name;         // of the member
+    std::string secret;       // see trust::AnnounceLeave; empty: the cluster is too old for that
+    std::string authorities;  // ca.pem
+  };
+
   // The member comes last, because the others may read its file.
   Status FindParts() {
     for (const pki::Role role : {pki::Role::kWorker, pki::Role::kDataNode, pki::Role::kMember}) {
@@ -224,19 +236,29 @@ class Departure {
     return OkStatus();
   }
 
-  std::string Question() const {
+  std::string Question() {
     std::vector<std::string> names, folders;
     for (const Part& part : parts_) {
       names.push_back(part.name());
-      std::vector<std::string> its = part.disks;
-      its.insert(its.end(), {part.data_dir, part.wal_dir});
-      std::erase_if(its, [&](const std::string& path) {
-        return path.empty() || path.starts_with(part.is.home());
-      });
-      folders.push_back(part.is.home());
-      folders.insert(folders.end(), its.begin(), its.end());
+      std::vector<std::string> its = {part.is.home(), part.data_dir, part.wal_dir};
+      its.insert(its.end(), part.disks.begin(), part.disks.end());
+      for (const std::string& path : its) {
+        if (path.empty()) continue;
+        // A link in the home may lead to another disk.
+        const std::string real = env::posix::RealPath(path);
+        const auto has_it = [&](const std::string& folder) { return IsBelow(real, folder); };
+        if (std::ranges::none_of(folders, has_it)) folders.push_back(real);
+      }
     }
     if (parts_.empty()) return "Finish leaving?";
+    folders.push_back(env::ParentOf(marker_));
+    for (const Part& part : parts_) {
+      for (const std::string& file : {part.is.config_file(), part.is.defaults_file()}) {
+        const bool unnamed = !IsBelow(file, env::ParentOf(marker_));
+        if (unnamed && files_.Exists(file) && (&part != member_ || file == part.is.config_file()))
+          folders.push_back(file);
+      }
+    }
     return std::string(alone_ ? "This is the cluster's only member, so the cluster ends. " : "") +
            "Take out this machine's " + monitor::Listed(names) +
            ", and delete the settings, keys and data in " + monitor::Listed(folders) + "?";
@@ -324,7 +346,8 @@ class Departure {
     options->ca_file = own.ca_file;
     options->verify_server = true;
     const bool is_old_root =
-        member_ != nullptr && options->cert_file.starts_with(member_->is.home());
+        member_ != nullptr && !options->cert_file.empty() &&
+        IsBelow(env::posix::RealPath(options->cert_file), env::posix::RealPath(member_->is.home()));
     if (is_old_root) options->cert_file = options->key_file = "";
     if (options->user.empty() && options->cert_file.empty()) return LeaveWithoutLogin();
     MemberCalls cluster(*options, kTimeoutToLeave);
@@ -335,8 +358,13 @@ class Departure {
     if (identity_ && identity_->removed) return true;
     // A machine that got no certificate was never admitted, or cannot prove it.
     if (!member_->is.finished() && !identity_ &&
-        !files_.Exists(member_->is.pki().PathOf("root.pem")))
+        !files_.Exists(member_->is.pki().PathOf("root.pem"))) {
+      if (files_.Exists(member_->is.pki().PathOf("root.key"))) {
+        Say("`cairn join` was interrupted here. If `cairn member ls` on a member shows an "
+            "unstarted one at this address, remove it with `cairn member rm`.");
+      }
       return true;
+    }
     if (!identity_) return false;
     // If it was off at its removal, it does not know, and the others refuse its certificates.
     client::Options options = AsOwnRoot();
@@ -389,12 +417,41 @@ class Departure {
       if (Status s = ForgetNode(cluster, part, report->cluster_id()); !s.ok()) return s;
     }
     if (self == nullptr) return OkStatus();
+    farewell_ = Announce(cluster, *self);
     const Result<std::string> removed = members::Remove(cluster, self->id(), /*force=*/false);
     // Its certificate may have ended before the answer came.
     if (removed.ok() || IsOutAlready()) return OkStatus();
     return Invalid("the member stays, with drained disks: " + removed.status().message() +
                    ". Repeat this command, or undo it with `cairn disk drain " + self->name() +
                    " --cancel`");
+  }
+
+  Farewell Announce(MemberCalls& cluster, const cairnpb::Member& self) const {
+    uint64_t id = 0;
+    std::from_chars(self.id().data(), self.id().data() + self.id().size(), id, 16);
+    // A key of no other use is as good a secret as any.
+    Farewell farewell{self.name(), tls::MakeKey(), OrEmpty(member_->is.pki().Read("ca.pem"))};
+    const pki::LeaveNotice notice{NodeId(id), pki::Fingerprint(farewell.secret)};
+    // Ask would wait for the upgrade of a cluster that is too old, but an election should not count.
+    Status told = cluster.Tell(pki::kLeavingCall, notice).status();
+    if (told.code() == StatusCode::kUnavailable || told.code() == StatusCode::kDeadlineExceeded)
+      told = cluster.Ask(pki::kLeavingCall, notice).status();
+    if (!told.ok()) farewell.secret.clear();
+    return farewell;
+  }
+
+  // The member's disks can be forgotten only once it is silent, and then it has no certificate.
+  void SayFarewell(const Farewell& farewell) const {
+    Status told(StatusCode::kFailedPrecondition, "it has not taken this machine's notice");
+    if (!farewell.secret.empty()) {
+      const env::posix::MemoryFile trusted(farewell.authorities);
+      const std::vector<std::string> hosts(member_->members.rbegin(), member_->members.rend());
+      MemberCalls cluster(OptionsFor(hosts, trusted.path()), env::seconds(kSecondsUntilAway));
+      told = cluster.Ask(pki::kLeftCall, farewell.secret).status();
+    }
+    if (told.ok()) return;
+    Say("The cluster may still list this machine's disks, because " + told.message() +
+        ". On a member, `cairn node rm " + farewell.name + "` forgets them.");
   }
 
   // A member that has never run, or has lost its data, is known only by its address.
@@ -486,11 +543,10 @@ class Departure {
     if (!disks->empty()) {
       diskspb::Choice choice;
       choice.set_node(disks->front().second.member());
-      // The cluster takes a disk for away after 5 s of silence, and refuses until then.
       Status removed;
-      for (int seconds = 0; seconds < 60; ++seconds) {
+      for (int seconds = 0; seconds < kSecondsUntilAway; ++seconds) {
         removed = cluster.Ask(objects::calls::kRemoveDisks, choice).status();
-        if (removed.message().find("still answers") == std::string::npos) break;
+        if (removed.code() != StatusCode::kFailedPrecondition) break;
         Pause(env::seconds(1));
       }
       if (!removed.ok() && removed.code() != StatusCode::kNotFound) return removed;
@@ -569,6 +625,7 @@ class Departure {
   std::optional<datadir::Identity> identity_;  // the member's
   bool alone_ = false;                         // the member is its cluster's only one
   std::vector<std::string> drained_;           // paths of disks that the cluster no longer needs
+  std::optional<Farewell> farewell_;           // once the member is about to be removed
 };
 
 Result<int> RunLeave(const frontend::Invocation& call) {

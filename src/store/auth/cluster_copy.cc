@@ -34,6 +34,12 @@ std::optional<Permission> Narrow(Permission permission, const Directory::Scope& 
   return permission;
 }
 
+// `own` with the half that Directory::RenewSecret has added to `other`, if there is one.
+std::string Renewed(std::string_view own, std::string_view other) {
+  if (other.size() <= kSecretBytes) return std::string(own);
+  return std::string(own.substr(0, kSecretBytes)).append(other.substr(kSecretBytes));
+}
+
 }  // namespace
 
 const Directory& Directory::HomeOf(std::string_view* name) const {
@@ -52,7 +58,7 @@ std::string Directory::CopyFor(uint64_t origin, const Scope& scope, std::string_
   Directory copy;
   copy.enabled_ = true;
   copy.revision_ = revision_;
-  copy.token_secret_ = secret;
+  copy.token_secret_ = Renewed(secret, token_secret_);
   for (const auto& [name, role] : roles_) {
     for (const Permission& permission : role.permissions) {
       if (auto left = Narrow(permission, scope))
@@ -96,7 +102,12 @@ bool Directory::TakeCopy(mvcc::WriteTxn& txn, std::string_view copy) {
   if (sent.copy_mark_.origin == copy_mark_.origin) {
     if (sent.copy_mark_.revision <= copy_mark_.revision) return true;
     if (sent.cluster_ != nullptr && cluster_ != nullptr)
-      sent.cluster_->token_secret_ = cluster_->token_secret_;
+      sent.cluster_->token_secret_ = Renewed(cluster_->token_secret_, sent.cluster_->token_secret_);
+  }
+  if (sent.cluster_ != nullptr && sent.cluster_->token_secret_.size() > kSecretBytes &&
+      !token_secret_.empty()) {
+    token_secret_ = Renewed(token_secret_, sent.cluster_->token_secret_);
+    SaveState(txn);
   }
   copy_mark_ = sent.copy_mark_;
   cluster_ = std::move(sent.cluster_);

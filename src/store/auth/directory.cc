@@ -245,6 +245,12 @@ Status Directory::Enable(mvcc::WriteTxn& txn, std::string_view secret) {
   return OkStatus();
 }
 
+void Directory::RenewSecret(mvcc::WriteTxn& txn, std::string_view secret) {
+  if (!enabled_) return;
+  token_secret_ = secret;
+  Changed(txn);
+}
+
 void Directory::Disable(mvcc::WriteTxn& txn) {
   if (!enabled_) return;
   enabled_ = false;

@@ -157,6 +157,9 @@ class Directory {
   // Errors: kNoRootUser, kNoRootRole. Does nothing if it is on already and has a secret.
   Status Enable(mvcc::WriteTxn& txn, std::string_view secret);
   void Disable(mvcc::WriteTxn& txn);
+  // Ends all login tokens. `secret` has twice kSecretBytes. Its second half reaches the other stores with
+  // their copies of the users, and renews their secrets too.
+  void RenewSecret(mvcc::WriteTxn& txn, std::string_view secret);
   // Closing switches authentication on, and has the errors of Enable.
   Status SetClosed(mvcc::WriteTxn& txn, bool closed);
 
