@@ -12,8 +12,9 @@ namespace cairn::tls {
 
 enum class Version : uint8_t { kTls12, kTls13 };
 
-// What happens to those who connect from an address that their certificate is not for.
-enum class WrongSource : uint8_t { kAccept, kWarn, kRefuse };
+// What happens to those who connect from an address that their certificate is not for, or with one that
+// only a client could use.
+enum class WrongSource : uint8_t { kAccept, kRefuse };
 
 // A comment names the flag of the client network. The peer network's flag has "peer-" in front.
 struct Settings {
