@@ -147,6 +147,7 @@ def replace_waiting_member(admin, world):
 @step(fault=True, alone=True)
 def member_replaces_itself(admin, world):
     """One other member with `auto` is enough. Either of the two may crash at any point."""
+    admin.require(not world.shape.pki, "the others refuse its new keys")
     admin.require(spare_members(world), "a store would lose its majority")
     member, granter = admin.take_some(world.site.members, 2)
     usual, granter.state = granter.state, "auto"
