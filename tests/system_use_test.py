@@ -19,6 +19,7 @@ IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/data_node/", "src/libra
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
                         "src/services/volumes/wiring/local_database.cc",
+                        "src/services/backup/repository/folder_place.cc",
                         "src/services/backup/repository/s3_client.cc")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.
 SYSTEM_USERS = ("src/env/posix/", "src/services/mount/fuse/")
@@ -80,6 +81,8 @@ SYSTEM_ALLOWED = {
     "src/program/standby/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
     "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/services/s3_import/pass.cc": ({"future", "mutex"}, "see pool.h"),
+    "src/services/backup/repository/file_place.cc": ({"mutex"}, "see pool.h"),
+    "src/services/backup/transfer/attached_bytes.cc": ({"mutex"}, "see pool.h"),
     "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
     "src/services/backup/transfer/cluster.cc": ({"thread"}, "see pool.h"),
     "src/services/backup/transfer/cluster.h": ({"mutex"}, "see pool.h"),

@@ -37,9 +37,12 @@ ETCD = BINARY.name == "etcd"
 COMMAND = [str(BINARY)] if ETCD else [str(BINARY), "server"]
 # If the service is taken out of the tree, tests of the whole program go on without its part.
 WITH_ZOOKEEPER = (ROOT / "src/services/zookeeper").is_dir()
+# Most tests make their repositories without a key.
+os.environ["CAIRN_BACKUP_PLAIN"] = "true"
 # All members get these from the environment of the test.
 INHERITED = {name: os.environ[name]
-             for name in ("PATH", "ETCD_CONNECTION_LOOPS", "ETCD_GROUP_LOOPS", "ETCD_DATA_LOOPS", "TSAN_OPTIONS")
+             for name in ("PATH", "ETCD_CONNECTION_LOOPS", "ETCD_GROUP_LOOPS", "ETCD_DATA_LOOPS", "TSAN_OPTIONS",
+                          "CAIRN_BACKUP_PLAIN")
              if name in os.environ}
 # The members' default. A leader hands over if a sync takes half of this. On a disk that several tests share, a shorter
 # one causes elections.

@@ -66,9 +66,9 @@ class Parts(unittest.TestCase):
         self.assertEqual(done.returncode, status, done)
         return done.stdout + done.stderr
 
-    def backup(self):
+    def backup(self, *flags):
         file = self.cluster.folder / self.id()
-        self.cairn("backup", file)
+        self.cairn("backup", file, *flags)
         return f"--from={file}"
 
     def status(self, bucket):
@@ -149,15 +149,17 @@ class Parts(unittest.TestCase):
         self.assertEqual(self.s3.get_bucket_lifecycle_configuration(Bucket="logs")["Rules"],
                          [{**rule, "Status": "Disabled"}])
 
-    def test_another_cluster_lacks_the_bytes_of_a_file(self):
+    def test_another_cluster_gets_only_the_bytes_that_a_file_has(self):
         with S3Cluster(size=1, election_ms=STEADY_MS, production=True) as other:
             # A young cluster refuses it until its stores have the format version.
             other.wait_shown('(?s)left out "b/parts".*without 10 objects',
-                             "bucket", "create", "old", self.backup(), "--account=web", status=1)
+                             "bucket", "create", "old", self.backup("--without-bytes"), "--account=web", status=1)
             client = other.client(key=other.add_key("web", "--account=web"))
             self.assertEqual(client.get("old").status, 409)
             self.cairn("bucket", "unlock", "old", "--yes", cluster=other)
             self.assertEqual(client.keys("old"), ["a", "a/null-first", "b/größe +%"])
+            self.cairn("bucket", "create", "whole", self.backup(), "--from-bucket=old", "--account=web", cluster=other)
+            self.assertTrue(client.read("whole/b/parts") == self.cluster.client().read("old/b/parts"))
 
     def test_a_prefix_of_a_store_has_its_history_and_leases(self):
         def keys(store, **at):

@@ -2,16 +2,21 @@
 """Backups, restores and recoveries of a cluster with objects (docs/operating/objects.md, "Backups")."""
 
 import ctypes
+import json
 import os
 import random
 import shutil
+import subprocess
+import tempfile
 import unittest
 
-from cluster import Member, free_ports, run_cairn, wait_for
-from s3_cluster import S3Cluster
+from cluster import BINARY, PATIENCE_S, Cluster, Member, free_ports, run_cairn, wait_for
+from s3_cluster import S3Cluster, aws_environment
+from s3_imports import configure
 
 PRODUCTION = True
 QUICK_TRASH = ["--objects-trash-time=100ms"]
+SAVED_AT = "cairn_cluster_backup_timestamp_seconds"
 BODIES = {name: random.Random(name).randbytes(100_000) for name in ("early", "kept", "deleted", "late")}
 
 
@@ -19,6 +24,16 @@ def fill(cluster, *names):
     cluster.client().put("bucket").ok()
     for name in names:
         cluster.client().put(f"bucket/{name}", BODIES[name]).ok()
+
+
+def own_flags(member):
+    return [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
+
+
+def lose(member):
+    member.kill()
+    for folder in (member.data_dir, member.disk):
+        shutil.rmtree(folder)
 
 
 def copies_on(members):
@@ -33,8 +48,7 @@ class Backups(unittest.TestCase):
         return result.stdout
 
     def restore_from(self, member, source):
-        own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
-        return self.done(run_cairn("restore", source, *own))
+        return self.done(run_cairn("restore", source, *own_flags(member)))
 
     def restore(self, member, file):
         told = self.restore_from(member, file)
@@ -46,7 +60,8 @@ class Backups(unittest.TestCase):
             s3, file = cluster.client(), cluster.folder / "backup.cairn"
             fill(cluster, "early", "kept", "deleted")
             s3.delete("bucket/early").ok()
-            self.assertIn("no bytes of objects", self.done(cluster.cairn("backup", file)))
+            self.assertIn("no bytes of objects", self.done(cluster.cairn("backup", file, "--without-bytes")))
+            self.assertEqual([member.metric(SAVED_AT) for member in cluster.members], [0, 0, 0])
             s3.delete("bucket/deleted").ok()
             fill(cluster, "early", "late")
             s3.delete("bucket/early").ok()
@@ -71,6 +86,126 @@ class Backups(unittest.TestCase):
             cluster.wait_objects(lambda o: o["backup_bytes"] == len(BODIES["deleted"]), "the backup holds its bytes")
             self.assertIn("make a new backup", self.done(cluster.cairn("objects", "release")))
             cluster.wait_objects(lambda o: o["trash_bytes"] == 0, "the trash is emptied")
+
+    def test_a_file_a_pipe_and_a_repository_have_all_bytes_but_no_trash(self):
+        def check_refill():
+            wait_for(lambda: not list(member.data_dir.glob("member/refill*")), "the refill ends", explain=cluster.logs)
+            cluster.wait_serving()
+            cluster.wait_whole()
+            self.assertTrue({name: cluster.client().read(f"bucket/{name}") for name in bodies} == bodies)
+
+        bodies = {"kept": BODIES["kept"], "large": random.randbytes(9 << 20), "late": BODIES["late"]}
+        with S3Cluster(size=1) as cluster:
+            [member], file, repository = cluster.members, cluster.folder / "night", cluster.folder / "repository"
+            fill(cluster, "kept")
+            for body in (random.randbytes(9 << 20), bodies["large"]):
+                cluster.client().put("bucket/large", body).ok()
+            fill(cluster, "late")
+            self.done(cluster.cairn("backup", file))
+            wait_for(lambda: member.metric(SAVED_AT) > 0, "the backup counts")
+            self.done(cluster.cairn("backup", f"--repository={repository}"))
+            self.assertLess(file.stat().st_size, 10 << 20)
+            self.assertLess(sum(pack.stat().st_size for pack in repository.glob("data/*/*")), 10 << 20)
+            whole = file.read_bytes()
+
+            # Until the bytes are back, no backup replaces the file that has them.
+            lose(member)
+            self.restore_from(member, file)
+            moved = file.rename(cluster.folder / "moved")
+            member.start()
+            wait_for(lambda: "cannot be read" in cluster.cairn("backup", moved).stderr, "a file gets no gaps")
+            self.assertTrue(moved.read_bytes() == whole)
+            self.done(cluster.cairn("repository", "refill", f"--repository={moved}"))
+            check_refill()
+
+            lose(member)
+            for wrong in (whole[:-100_000], whole[:5 << 20] + b"rot" + whole[(5 << 20) + 3:]):
+                file.write_bytes(wrong)
+                for source in (file, "-"):
+                    refused = subprocess.run([BINARY, "restore", source, *own_flags(member)], input=wrong,
+                                             capture_output=True, timeout=PATIENCE_S, check=False)
+                    self.assertIn(b"is damaged", refused.stderr)
+                    self.assertFalse(list(member.data_dir.glob("member/refill*")))
+            for source in ("-", moved, f"--repository={repository}"):
+                subprocess.run([BINARY, "restore", source, *own_flags(member)], input=whole, capture_output=True,
+                               timeout=PATIENCE_S, check=True)
+                member.start()
+                check_refill()
+                lose(member)
+
+    def test_a_new_repository_needs_a_key_and_a_refused_restore_pins_nothing(self):
+        def cairn(*words):
+            return run_cairn(*words, place, environment={"CAIRN_BACKUP_PLAIN": ""})
+
+        def pins():
+            return [row["pinned_by"] for row in json.loads(self.done(cairn("repository", "ls", "--json")))["backups"]]
+
+        cluster = S3Cluster(size=1)
+        cluster.members[0].environment["CAIRN_BACKUP_PLAIN"] = ""
+        with cluster:
+            folder, endpoints = cluster.folder / "repository", f"--endpoints={cluster.members[0].client}"
+            place = f"--repository={folder}"
+            fill(cluster, "kept")
+            for words in (["backup", endpoints], ["repository", "create"]):
+                self.assertIn("needs a key: give --encryption-key-file, or --plain", cairn(*words).stderr)
+            self.assertFalse(folder.exists())
+            self.done(cairn("repository", "create", "--plain"))
+            self.done(cairn("backup", endpoints))
+
+            restore = ("restore", f"--data-dir={cluster.folder}/new")
+            for words in (["store", "create", "x", "--from-store=files", endpoints],
+                          ["bucket", "create", "other", endpoints], [*restore, "--without=unknown"]):
+                self.assertEqual(cairn(*words).returncode, 1)
+                self.assertEqual(pins(), [None])
+            self.done(cairn(*restore))
+            self.assertEqual(cairn(*restore).returncode, 1)
+            self.assertEqual(pins(), ["restore"])
+
+            scheduled = cluster.folder / "scheduled"
+            cluster.wait_shown("", "settings", "set", f"backup-repository={scheduled}")
+            cluster.wait_status(r"backup-plain=true")
+            self.assertFalse(scheduled.exists())
+            cluster.wait_shown("", "settings", "set", "backup-plain=true")
+            wait_for(lambda: list(scheduled.glob("backups/*.copy")), "the schedule saves", explain=cluster.logs)
+
+    def test_the_status_says_that_prunes_free_nothing_until_old_versions_expire(self):
+        with S3Cluster(size=1) as target, S3Cluster(size=1) as cluster:
+            s3, credentials = target.client(), cluster.folder / "backup.env"
+            s3.put("backups").ok()
+            configure(s3, "backups", "versioning",
+                      "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>").ok()
+            variables = aws_environment(target.key, target.folder) | target.trust()
+            credentials.write_text("".join(f"{name}={value}\n" for name, value in variables.items()))
+            cluster.wait_shown("", "settings", "set", f"backup-repository={target.url()}/backups/site",
+                               f"backup-credentials-file={credentials}", "backup-every=1s", "backup-keep=last=1")
+            cluster.wait_status(r"Prunes\s+free\s+no\s+room")
+            configure(s3, "backups", "lifecycle",
+                      "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>site/</Prefix></Filter>"
+                      "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>"
+                      "</Rule></LifecycleConfiguration>").ok()
+            wait_for(lambda: "backup_versions_stay" not in cluster.cairn("status", "--json").stdout, "the note ends")
+
+    @unittest.skipIf(os.geteuid() != 0, "it acts as other users")
+    def test_users_share_a_folder_only_if_it_is_made_for_that(self):
+        def cairn(user, *words):
+            return subprocess.run([f"/proc/self/fd/{program.fileno()}", *words, f"--repository={folder}"], user=user,
+                                  group=user, extra_groups=[64000], umask=0o077, pass_fds=[program.fileno()], cwd="/",
+                                  env={"CAIRN_BACKUP_PLAIN": "true", "ETCDCTL_COMMAND_TIMEOUT": "60s"},
+                                  capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+
+        with Cluster(size=1, production=False) as cluster, tempfile.TemporaryDirectory() as top, \
+                open(BINARY, "rb") as program:
+            backup = ("backup", f"--endpoints={cluster.members[0].client}")
+            os.chmod(top, 0o755)
+            for mode, writers in ((0o2770, (64001, 64002, 0)), (0o775, (0, 64001))):
+                os.mkdir(folder := f"{top}/{mode:o}")
+                os.chown(folder, 64001, 64000)
+                os.chmod(folder, mode)
+                for user in writers:
+                    self.done(cairn(user, *backup))
+                self.done(cairn(64001, "repository", "check"))
+                self.done(cairn(64001, "repository", "prune", "--keep=last=1", "--yes"))
+            self.assertIn("chmod g+s", cairn(64002, "repository", "ls").stderr)
 
     def try_restore(self, cluster, file):
         """The trial's records name the real data ports, and it has their secret."""

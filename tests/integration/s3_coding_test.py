@@ -122,7 +122,7 @@ class Coding(unittest.TestCase):
             def delete(some):
                 return {s3.delete(name, query={"versionId": versions[name]}).status for name in some}
             self.assertEqual(delete(names[1::2]), {204})
-            cluster.must("backup", file)
+            cluster.must("backup", file, "--without-bytes")
             self.assertEqual(delete(names[2::4]), {204})
             self.assertEqual(delete(names[::4]), {403})
 
@@ -152,7 +152,7 @@ class Coding(unittest.TestCase):
             cluster.wait_objects(lambda figures: len(figures["disks"]) == 6 and figures["wanted_copies"] == 3,
                                  "all disks are known")
             self.fill(cluster)
-            cluster.must("backup", file)
+            cluster.must("backup", file, "--without-bytes")
             saved = list(cluster.folder.glob("disk*/extents/*"))
             stripe = self.code(cluster, disks)
             cluster.wait_status("2 disks, 0 machines or 0 zones may fail")

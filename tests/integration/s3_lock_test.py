@@ -103,14 +103,15 @@ class Locks(S3Case):
         def run(*words):
             done = run_with_key(self.cluster, *words, f"--repository=s3://{self.bucket}/r")
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            return done.stdout
         configure(self.s3, self.bucket, "object-lock", lock_rule("COMPLIANCE")).ok()
         with S3Cluster(size=1, election_ms=STEADY_MS) as saved:
             endpoints, body = f"--endpoints={saved.members[0].endpoint()}", random.Random(1).randbytes(100_000)
             saved.client().put("data").ok()
             for content in (body[::-1], body):
                 saved.client().put("data/k", content).ok()
-                run("backup", endpoints, "--full")
-            run("repository", "prune", "--keep=last=1", "--yes")
+                run("backup", endpoints, "--full", "--plain")
+            self.assertIn("frees no room", run("repository", "prune", "--keep=last=1", "--yes"))
             markers = {key: self.s3.delete(self.path(key)) for key in self.s3.keys(self.bucket)}
             for key, marker in markers.items():
                 self.s3.delete(self.path(key), query=version_in(marker)).ok()

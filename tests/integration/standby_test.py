@@ -106,6 +106,19 @@ class Standbys(unittest.TestCase):
         member.start()
         wait_for(lambda: "a staged store is damaged" in member.log_text(), "it sees the damage", explain=standby.logs)
 
+    def test_it_begins_with_a_backup_that_has_left_out_the_trash(self):
+        flags = [f"--repository={self.first.folder}/backups"]
+        for name in ("deleted", "kept"):
+            self.write(self.first, name)
+        self.first.etcdctl("del", "deleted")
+        self.first.client().delete("bucket/deleted").ok()
+        base = back_up(self.first, flags)
+        early, late = self.follower(flags, base), self.follower(flags, base)
+        await_site(late, "standby", back_up(self.first, flags))
+        late.wait_objects(lambda objects: not objects["missing_copies"], "the next backup has completed the extent")
+        self.promote(early, f"--backup={base}", has=["kept"])
+        early.wait_whole()
+
     def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
         flags = self.bucket_for_backups()
         self.write(self.first, "early")

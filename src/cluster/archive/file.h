@@ -1,11 +1,13 @@
 // An archive is the file that `cairn backup` writes: a head, and then one store after another, each
-// in pieces. docs/reference/formats/backup.md#backup-file has the bytes.
+// in pieces. *Attachments* may follow: named files with the bytes of objects and files.
+// docs/reference/formats/backup.md#backup-file has the format.
 //
 // It is written and read from front to back, one block at a time. All calls block.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -20,13 +22,15 @@
 
 namespace cairn::archive {
 
-// Makes the bytes of an archive. Call Begin, then Store and its Pieces for each store, then End.
+// Makes the bytes of an archive. Call Begin, then Store and its Pieces for each store, then Attachment
+// if Begin has announced any, then End.
 // A copy goes on from the same place, so the caller can take back what it has written since.
 class Writer {
  public:
-  std::string Begin(const cairnpb::BackupHead& head);
+  std::string Begin(const cairnpb::BackupHead& head, bool has_attachments = false);
   std::string Store(const cairnpb::BackupStore& store);
   std::string Piece(std::string_view piece);
+  std::string Attachment(std::string_view name, std::string_view bytes);
   std::string End();
 
  private:
@@ -75,6 +79,22 @@ class Reader {
   std::set<uint64_t> groups_;
   std::set<std::string> names_;
 };
+
+// Where an attachment's bytes are in the archive.
+struct Attachment {
+  uint64_t offset = 0, size = 0;
+};
+using Attachments = std::map<std::string, Attachment>;
+// Reads only the beginnings of the blocks, and so checks no sums. It ends at a block that makes no
+// sense.
+Result<Attachments> FindAttachments(env::File& file);
+// Whether the file begins like an archive with attachments. False if it cannot be read.
+bool HasAttachments(env::FileSystem& files, const std::string& path);
+
+// For an archive that can be read only once. The result gives the same bytes as `input`, and shows
+// `take` each attachment that passes. Only a Reader's end proves that these were sound.
+using TakeAttachment = std::function<Status(std::string_view name, std::string_view bytes)>;
+Input TapAttachments(Input input, TakeAttachment take);
 
 // Checks the whole file, and returns the names of its stores. NotFound: `wanted` is not empty, and
 // is not among them.

@@ -128,7 +128,7 @@ class NewMember::Place {
       if (Status s = RemoveLog(); !s.ok()) return s;
     }
     // The refill note has a repository's secrets, and the next restore may have another source.
-    for (const char* name : {"/store", "/groups", "/refill", "/refill.new"}) {
+    for (const char* name : {"/store", "/groups", "/refill", "/refill.new", "/refill.bytes"}) {
       if (Status s = env::RemoveTree(files_, member_ + name); !s.ok()) return s;
     }
     return files_.SyncDirectory(member_);

@@ -13,6 +13,7 @@ if(CAIRN_SERVER)
   cairn_library(env_child SOURCES child.cc DEPS cairn_env_posix)
   cairn_library(env_machine SOURCES machine.cc DEPS cairn_env_posix)
   cairn_library(env_question SOURCES question.cc)
+  cairn_library(env_sharing SOURCES sharing.cc DEPS cairn_env)
   cairn_library(env_usage SOURCES control_group.cc usage.cc DEPS cairn_env_posix)
   cairn_test(env_usage_test SOURCES control_group_test.cc DEPS cairn_env_usage)
   # An object, because the linker would take nothing from an archive that it reads before libgcc's.

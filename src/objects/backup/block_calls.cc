@@ -67,8 +67,8 @@ env::Routine<Status> HoldBlocks(ManagerContext& context, const blockspb::HoldReq
   co_return ended;
 }
 
-Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& request) {
-  blockspb::HoldReply reply;
+Result<std::string> AnswerHold(mvcc::Store& store, const blockspb::HoldRequest& request,
+                               blockspb::HoldReply reply) {
   reply.set_last_extent(ReadLedgerState(store).last_id());
   if (request.bucket().empty()) return reply.SerializeAsString();
   catalogpb::Read read;
@@ -127,7 +127,25 @@ env::Routine<Result<std::vector<uint64_t>>> ExtentsToList(ManagerContext& contex
   co_return numbers;
 }
 
-env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const BlockTools& tools,
+// Without the blocks that only the trash names. If that names any, `reply` calls the extent trimmed.
+env::Routine<Result<std::vector<BlockRange>>> ReadBlocksOutside(ManagerContext& context,
+                                                                uint64_t extent,
+                                                                const TrashedLists& trash,
+                                                                const blockspb::OldTrash& old,
+                                                                blockspb::ListReply* reply) {
+  bool trimmed = false;
+  const ManagerContext::SkipsList skips = [&](uint64_t list) {
+    const bool is_old =
+        absl::c_binary_search(trash.lists, list) && !absl::c_binary_search(old.pinned(), list);
+    trimmed |= is_old;
+    return is_old;
+  };
+  Result<std::vector<BlockRange>> live = co_await context.ReadLiveBlocks(extent, &skips);
+  if (trimmed) reply->add_trimmed(extent);
+  co_return live;
+}
+
+env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, BlockTools& tools,
                                              const blockspb::ListRequest& request,
                                              const Status& reclaimed) {
   Status status = co_await RefreshContext(context);
@@ -142,10 +160,17 @@ env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const Bloc
     reply.set_unread_disks(*unread);
   }
   reply.set_last_extent(context.state().last_id());
-  reply.set_named_bytes(context.state().named_bytes());
+  const pb::LedgerState& state = context.state();
+  const uint64_t trashed =
+      request.without().end() > 0 ? state.dropped_bytes() - state.purged_bytes() : 0;
+  reply.set_named_bytes(state.named_bytes() - std::min(trashed, state.named_bytes()));
   reply.set_filtered(!request.only().empty());
   const Result<std::vector<uint64_t>> numbers = co_await ExtentsToList(context, request);
   if (!numbers.ok()) co_return numbers.status();
+  Result<std::shared_ptr<const TrashedLists>> trash = std::make_shared<const TrashedLists>();
+  if (!request.lacking() && request.without().end() > 0)
+    trash = co_await ReadTrashedLists(context, tools, request.without().end());
+  if (!trash.ok()) co_return trash.status();
   std::optional<RefillPlanner> planner;
   if (request.lacking() && !numbers->empty()) planner.emplace(context.state(), context.nodes());
   uint64_t references = 0;
@@ -160,9 +185,9 @@ env::Routine<Result<std::string>> ListBlocks(ManagerContext& context, const Bloc
     if (!found.ok()) co_return found.status();
     if (!*found) continue;
     Result<std::vector<BlockRange>> live = std::vector(1, BlockRange{0, extent.blocks()});
-    if (!IsFullyLive(extent)) {
+    if (!IsFullyLive(extent) || absl::c_binary_search((*trash)->extents, number)) {
       references += extent.references();
-      live = co_await context.ReadLiveBlocks(number);
+      live = co_await ReadBlocksOutside(context, number, **trash, request.without(), &reply);
     }
     if (!live.ok()) co_return live.status();
     if (live->empty()) continue;
@@ -233,9 +258,15 @@ struct BlockCalls::State {
       co_return co_await ReadBlocks(context, tools, blocks);
     blockspb::HoldRequest hold;
     if (kind != Kind::kHold || !ParseRecord(bytes, &hold)) co_return MalformedBlockCall();
-    const Status held = co_await HoldBlocks(context, hold);
-    if (!held.ok()) co_return held;
-    co_return AnswerHold(parts.store, hold);
+    Status status = co_await HoldBlocks(context, hold);
+    blockspb::HoldReply reply;
+    if (hold.seconds() == 0) {
+      tools.trash.reset();
+    } else if (status.ok()) {
+      status = co_await DescribeOldTrash(context, reply.mutable_old_trash());
+    }
+    if (!status.ok()) co_return status;
+    co_return AnswerHold(parts.store, hold, std::move(reply));
   }
 
   Reply HandleRefill(std::shared_ptr<const blockspb::RefillRequest> request) {

@@ -13,6 +13,12 @@
 
 namespace cairn::objects {
 
+// The lists before a position of the trash, and the extents that they name. Both rise.
+struct TrashedLists {
+  uint64_t end = 0;
+  std::vector<uint64_t> lists, extents;
+};
+
 // The state that all calls share. It outlives them.
 struct BlockTools {
   const std::string node;  // this member's name
@@ -21,6 +27,7 @@ struct BlockTools {
   uint64_t reads = 0;
   // The blocks that this member has last refilled in growing extents. Damaged copies have them.
   std::map<ExtentId, std::vector<BlockRange>> kept = {};
+  std::shared_ptr<const TrashedLists> trash = nullptr;  // of the last listing
 };
 
 // block_calls.cc. InvalidArgument: they are too many for one call, or not in order.
@@ -47,6 +54,12 @@ env::Routine<Result<uint32_t>> HaveOldDisksRead(ManagerContext& context, bool re
 env::Routine<Status> ReleaseLacking(ManagerContext& context);
 // For a frozen store in which no extent lacks a copy any more. Otherwise it does nothing.
 env::Routine<Status> ForgetOldDisks(ManagerContext& context);
+
+// old_trash.cc. Both may leave out lists, which a backup then saves.
+env::Routine<Status> DescribeOldTrash(ManagerContext& context, blockspb::OldTrash* trash);
+env::Routine<Result<std::shared_ptr<const TrashedLists>>> ReadTrashedLists(ManagerContext& context,
+                                                                           BlockTools& tools,
+                                                                           uint64_t end);
 
 // refill.cc
 env::Routine<Status> RefillExtent(ManagerContext& context, BlockTools& tools,

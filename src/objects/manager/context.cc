@@ -11,6 +11,8 @@ namespace {
 
 // The trash is purged at most this fraction of its time late.
 constexpr int kTrashSamples = 64;
+// Behind the table's name and the extent.
+constexpr size_t kListInReferenceKey = 10;
 
 }  // namespace
 
@@ -72,11 +74,12 @@ background::Pages ManagerContext::Keys(const LedgerKey& from, const LedgerKey& t
 }
 
 env::Routine<Result<std::vector<BlockRange>>> ManagerContext::ReadLiveBlocks(
-    uint64_t extent) const {
+    uint64_t extent, const SkipsList* skips) const {
   // For each block, the end of the longest slice that begins there.
   std::vector<uint32_t> ends(kExtentBlocks);
   bool damaged = false;
   const auto visit = [&](const mvcc::KeyValue& kv) {
+    if (skips != nullptr && (*skips)(NumberInKey(kv.key, kListInReferenceKey))) return true;
     pb::Reference slice;
     const bool parsed = ParseRecord(kv.value, &slice);
     const uint64_t last = (uint64_t{slice.offset()} + slice.length() - 1) / kBlockDataBytes;

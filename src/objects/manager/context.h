@@ -48,8 +48,10 @@ class ManagerContext {
   // With NoteAbsences. Nothing: there is no such extent, or the store has failed.
   std::optional<pb::ExtentRecord> FindExtent(uint64_t extent) const;
   background::Pages Keys(const LedgerKey& from, const LedgerKey& to, size_t page_size) const;
-  // The blocks that references touch.
-  env::Routine<Result<std::vector<BlockRange>>> ReadLiveBlocks(uint64_t extent) const;
+  // The blocks that references touch, but for those of the lists that `skips` chooses.
+  using SkipsList = std::function<bool(uint64_t list)>;
+  env::Routine<Result<std::vector<BlockRange>>> ReadLiveBlocks(
+      uint64_t extent, const SkipsList* skips = nullptr) const;
   env::Routine<Status> Propose(const pb::LedgerCommand& command, pb::LedgerReply* reply = nullptr);
   env::Future<Status> CatchUp() const;
 

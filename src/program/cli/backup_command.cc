@@ -8,10 +8,12 @@
 #include "src/cluster/archive/file.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/file.h"
+#include "src/objects/node/store_kind.h"
 #include "src/program/cli/backup_output.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/services.h"
 #include "src/services/backup/repository/needed_key.h"
+#include "src/services/backup/transfer/attached_bytes.h"
 #include "src/services/backup/transfer/save.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 #include "src/services/frontend/client/output.h"
@@ -25,34 +27,69 @@ void WarnOfLostKey(const backup::NeededKey& key, backup::Cluster& cluster) {
 
 class FileBackup final : private backup::PieceSink {
  public:
-  explicit FileBackup(BackupOutput& output) : output_(output) {}
+  FileBackup(backup::Cluster& cluster, BackupOutput& output, bool wants_bytes)
+      : cluster_(cluster),
+        output_(output),
+        wants_bytes_(wants_bytes),
+        // Without the bytes, the members hold them, and for long.
+        fetcher_(cluster, /*held=*/wants_bytes),
+        hold_(cluster, backup::RandomNumber()) {}
 
-  // Returns the kinds of the stores that it has saved.
-  Result<std::vector<std::string>> Run(backup::Cluster& cluster) {
-    using backup::FetchedStore;
-    backup::StoreFetcher fetcher(cluster, /*held=*/false);
-    const Result<cairnpb::BackupPlan> plan = fetcher.Plan();
+  Status Run() {
+    const Result<cairnpb::BackupPlan> plan = fetcher_.Plan();
     if (!plan.ok()) return plan.status();
-    if (Status s = output_.Write(writer_.Begin(plan->head())); !s.ok()) return s;
-    std::vector<std::string> saved;
-    for (int place = 0; place < plan->sources_size(); ++place) {
-      const Result<FetchedStore> got = fetcher.Fetch(*plan, place, *this);
-      if (!got.ok()) return got.status();
-      if (got->outcome == FetchedStore::kUnreadable) {
-        return Status(StatusCode::kUnavailable,
-                      got->text + (place == 0 ? "" : ". With --repository, the rest is saved"));
-      }
-      if (got->outcome == FetchedStore::kSaved)
-        saved.push_back(plan->sources(place).store().kind());
+    const bool has_bytes = backup::HasBytes(*plan) && wants_bytes_;
+    is_whole_ = has_bytes || !backup::HasBytes(*plan);
+    if (const Status held = has_bytes ? hold_.Begin().status() : OkStatus(); !held.ok()) {
+      return {held.code(), "objects and files cannot be saved: " + held.message() +
+                               ". With --repository, the rest is saved"};
     }
+    if (Status s = output_.Write(writer_.Begin(plan->head(), has_bytes)); !s.ok()) return s;
+    for (int place = 0; place < plan->sources_size(); ++place) {
+      if (Status s = SaveStore(*plan, place); !s.ok()) return s;
+    }
+    if (Status s = has_bytes ? SaveBytes() : OkStatus(); !s.ok()) return s;
     if (Status s = output_.Write(writer_.End()); !s.ok()) return s;
     if (Status s = output_.Finish(); !s.ok()) return s;
-    fetcher.NoteDone();
-    WarnOfLostKey(key_, cluster);
-    return saved;
+    if (is_whole_) fetcher_.NoteDone();
+    WarnOfLostKey(key_, cluster_);
+    return OkStatus();
+  }
+
+  std::string Describe(const std::string& path) const {
+    std::string told = "saved " + monitor::Counted(kinds_.size(), "store", "stores") + " in " +
+                       Quoted(path) + ": " + monitor::Size(output_.size()) + "\n";
+    if (hold_.holds()) told += "It also has the bytes of all objects and files.\n";
+    if (is_whole_) return told;
+    return told + NotesOn(kinds_, &frontend::OutsideData::after_backup) +
+           "`cairn status` does not count this file as a backup of the cluster.\n";
   }
 
  private:
+  Status SaveStore(const cairnpb::BackupPlan& plan, int place) {
+    using backup::FetchedStore;
+    const std::string& kind = plan.sources(place).store().kind();
+    if (kind == objects::kStoreName && hold_.holds()) {
+      if (Status s = hold_.Renew(); !s.ok()) return s;
+      old_trash_ = hold_.old_trash();
+    }
+    const Result<FetchedStore> got = fetcher_.Fetch(plan, place, *this);
+    if (!got.ok()) return got.status();
+    if (got->outcome == FetchedStore::kUnreadable) {
+      return {StatusCode::kUnavailable,
+              got->text + (place == 0 ? "" : ". With --repository, the rest is saved")};
+    }
+    if (got->outcome == FetchedStore::kSaved) kinds_.push_back(kind);
+    return OkStatus();
+  }
+
+  Status SaveBytes() {
+    return backup::AttachBytes(cluster_, hold_, old_trash_,
+                               [this](std::string_view name, std::string_view bytes) {
+                                 return output_.Write(writer_.Attachment(name, bytes));
+                               });
+  }
+
   Status Begin(const cairnpb::BackupStore& store) override {
     before_ = writer_;
     size_before_ = output_.size();
@@ -67,24 +104,28 @@ class FileBackup final : private backup::PieceSink {
     writer_ = before_;
     return output_.CutTo(size_before_);
   }
+  Status Tick() override { return hold_.RenewIfDue(); }
 
+  backup::Cluster& cluster_;
   BackupOutput& output_;
+  const bool wants_bytes_;
+  backup::StoreFetcher fetcher_;
+  backup::BytesHold hold_;
+  blockspb::OldTrash old_trash_;
   archive::Writer writer_, before_;  // the second is from before the current store
   uint64_t size_before_ = 0;
   backup::NeededKey key_;
+  std::vector<std::string> kinds_;  // of the stores that it has saved
+  bool is_whole_ = false;
 };
 
-int BackUpToFile(backup::Cluster& cluster, const std::string& path) {
+int BackUpToFile(backup::Cluster& cluster, const std::string& path, bool wants_bytes) {
   env::posix::PosixFileSystem files;
   BackupOutput output(files);
-  const Status opened = output.Open(path);
-  const Result<std::vector<std::string>> stores =
-      opened.ok() ? FileBackup(output).Run(cluster) : opened;
-  if (!stores.ok()) return client::Failed(stores.status());
-  std::fprintf(output.is_pipe() ? stderr : stdout, "saved %s in %s: %s\n%s",
-               monitor::Counted(stores->size(), "store", "stores").c_str(), Quoted(path).c_str(),
-               monitor::Size(output.size()).c_str(),
-               NotesOn(*stores, &frontend::OutsideData::after_backup).c_str());
+  if (Status s = output.Open(path); !s.ok()) return client::Failed(s);
+  FileBackup saving(cluster, output, wants_bytes);
+  if (Status s = saving.Run(); !s.ok()) return client::Failed(s);
+  std::fputs(saving.Describe(path).c_str(), output.is_pipe() ? stderr : stdout);
   return 0;
 }
 
@@ -123,9 +164,12 @@ Result<int> RunBackup(const frontend::Invocation& call) {
         "give a file or --repository, not both; `cairn repository` lists, checks and prunes");
   if (!to_repository && path.empty())
     return Invalid("give --repository=PLACE, or one FILE to write, or - for the standard output");
+  if (to_repository && call.On("without-bytes"))
+    return Invalid("--without-bytes needs a FILE; a repository always gets the bytes");
   const auto cluster = ReachCluster(call, /*retries=*/to_repository);
   if (!cluster.ok()) return cluster.status();
-  return to_repository ? BackUpToRepository(**cluster, call) : BackUpToFile(**cluster, path);
+  return to_repository ? BackUpToRepository(**cluster, call)
+                       : BackUpToFile(**cluster, path, !call.On("without-bytes"));
 }
 
 }  // namespace
@@ -134,23 +178,26 @@ frontend::Command BackupCommand() {
   return {
       "backup",
       frontend::Task::kRecovery,
-      "save a running cluster in a repository, or its stores in one file",
-      R"(A backup has all stores with their users, and every write that was acknowledged before
-the command began. `cairn restore` reads it. With authentication on, this needs the role root of
-the default store.
+      "save a running cluster in a repository, or in one file",
+      R"(A backup has all stores with their users, the bytes of objects and files, and every write that
+was acknowledged before the command began. `cairn restore` reads it. With authentication on, this
+needs the role root of the default store.
 
-A repository also gets the bytes of objects and files, and only what it lacks. For S3, set
+A repository gets only what it lacks. A new one needs a key, or --plain. For S3, set
 AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_REGION.
 
-A FILE has the names of objects and files, but not their bytes, except for some small writes.
-With - as FILE, it goes to the standard output. See docs/operating/backup.md.)",
+A FILE gets everything each time, and is not encrypted. With - as FILE, it goes to the standard
+output. See docs/operating/backup.md.)",
       {{"", "[FILE]", "", RunBackup}},
       {{"",
         {frontend::kRepositoryFlag,
          frontend::kEncryptionKeyFlag,
+         kPlainFlag,
          frontend::kCredentialsFlag,
          kLimitRateFlag,
-         {"full", "", "write everything again, and rely on no earlier backup"}}},
+         {"full", "", "write everything again, and rely on no earlier backup"},
+         {"without-bytes", "",
+          "leave the bytes of objects and files out of FILE; a restore then needs the old disks"}}},
        client::ConnectionFlags()},
       "cairn backup --repository=/mnt/backups --encryption-key-file=backup.key",
       R"(0 if everything is saved. 1 if not; the message says why. A repository still gets what can be

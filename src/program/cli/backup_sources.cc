@@ -20,6 +20,7 @@
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/backup/transfer/store_fetcher.h"
 #include "src/services/frontend/backup_calls.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/objects/calls.h"
 
 namespace cairn::cli {
@@ -114,9 +115,16 @@ Result<backup::Access> ReadAccess(const frontend::Invocation& call) {
   }
   if (const auto place = access.Reach(RealFiles(), nullptr); !place.ok())
     return Invalid("--repository: " + place.status().message());
-  if (archive::IsArchive(RealFiles(), access.place))
-    return Invalid(Quoted(access.place) + " is a file of `cairn backup`, and no repository");
+  if (archive::IsArchive(RealFiles(), access.place)) {
+    if (!call.Is("refill"))
+      return Invalid(Quoted(access.place) + " is a file of `cairn backup`, and no repository");
+    if (!archive::HasAttachments(RealFiles(), access.place))
+      return Invalid("the backup " + Quoted(access.place) + " has no bytes of objects and files");
+  }
+  access.may_be_plain =
+      call.On("plain") || config::ParseBool(call.Variable(backup::kPlainVariable)).value_or(false);
   if (!call.Has("encryption-key-file")) return access;
+  if (call.On("plain")) return Invalid("give --encryption-key-file or --plain, not both");
   const Result<std::string> passphrase = ReadPassphrase(call, "encryption-key-file");
   if (!passphrase.ok()) return passphrase.status();
   access.passphrase = *passphrase;
@@ -129,8 +137,8 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(const backup::Access&
 }
 
 Status CheckRepositoryFlags(const frontend::Invocation& call) {
-  for (const std::string flag :
-       {"encryption-key-file", "credentials-file", "backup", "limit-rate", "full", "without"}) {
+  for (const std::string flag : {"encryption-key-file", "credentials-file", "backup", "limit-rate",
+                                 "full", "without", "plain"}) {
     if (call.Has(flag) && !call.Has("repository"))
       return Invalid("--" + flag + " needs --repository");
   }
@@ -144,16 +152,31 @@ Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation
   return std::unique_ptr<backup::Cluster>(std::move(cluster));
 }
 
-Result<uint64_t> PinForRestore(const backup::Repository& repository, backup::BackupId id,
-                               const std::string& purpose) {
-  const uint64_t restore = Checksum(purpose) | 1;
-  const Status pinned =
-      backup::PinBackup(repository, id, restore, absl::ToUnixSeconds(absl::Now()));
-  if (pinned.ok()) return restore;
-  if (pinned.code() == StatusCode::kNotFound) return pinned;
+RestorePin::RestorePin(backup::Repository repository, const std::string& purpose)
+    : repository_(std::move(repository)), restore_(Checksum(purpose) | 1) {}
+
+// A pin that cannot be removed expires.
+RestorePin::~RestorePin() {
+  if (!earlier_) return;
+  const Result<backup::Marks> marks = backup::Marks::Read(repository_);
+  if (!marks.ok()) return;
+  for (const backup::Pin& pin : marks->pins) {
+    if (pin.restore == restore_ && !earlier_->contains(PinMark(pin)))
+      (void)ClearMark(repository_, PinMark(pin));
+  }
+}
+
+Status RestorePin::Set(backup::BackupId id) {
+  const Result<backup::Marks> marks = backup::Marks::Read(repository_);
+  if (!marks.ok()) return marks.status();
+  earlier_.emplace();
+  for (const backup::Pin& pin : marks->pins) earlier_->insert(PinMark(pin));
+  Status pinned = backup::PinBackup(repository_, id, restore_, absl::ToUnixSeconds(absl::Now()));
+  is_set_ = pinned.ok();
+  if (pinned.ok() || pinned.code() == StatusCode::kNotFound) return pinned;
   std::fprintf(stderr, "cairn: cannot pin the backup, so let nothing prune it meanwhile: %s\n",
                monitor::Printable(pinned.message()).c_str());
-  return uint64_t{0};
+  return OkStatus();
 }
 
 namespace {
@@ -165,8 +188,20 @@ uint64_t IdentityOfCluster(const frontend::Invocation& call) {
   return plan.ok() ? plan->head().identity() : 0;
 }
 
+// A command that restores one thing. If it fails midway, its repetition needs the same backup.
+struct PartialRestore {
+  ~PartialRestore() {
+    if (pin && succeeded) pin->End();
+    if (pin && !succeeded && saved != nullptr && saved->begun()) pin->Keep();
+  }
+
+  std::optional<RestorePin> pin;
+  std::shared_ptr<frontend::SavedCluster> saved;
+  bool succeeded = false;
+};
+
 Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invocation& call,
-                                                            std::function<void()>* on_success) {
+                                                            PartialRestore& restore) {
   if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
   if (call.Has("from")) {
     if (call.Has("repository")) return Invalid("give --from or --repository, not both");
@@ -182,18 +217,10 @@ Result<std::shared_ptr<frontend::SavedCluster>> OpenAsSaved(const frontend::Invo
   Result<backup::Manifest> manifest =
       backup::Choose(**repository, call.Get("backup"), [&call] { return IdentityOfCluster(call); });
   if (!manifest.ok()) return manifest.status();
-  const Result<uint64_t> restore =
-      PinForRestore(**repository, manifest->id,
-                    codec::Encode(call.command->name, call.operands, call.Get("endpoints"),
-                                  call.Variable("ETCDCTL_ENDPOINTS")));
-  if (!restore.ok()) return restore.status();
-  if (*restore != 0) {
-    // A pin that cannot be removed expires.
-    *on_success = [place = *access, own = *restore] {
-      if (const auto again = OpenRepository(place); again.ok())
-        (void)backup::UnpinRestore(**again, own);
-    };
-  }
+  restore.pin.emplace(**repository,
+                      codec::Encode(call.command->name, call.operands, call.Get("endpoints"),
+                                    call.Variable("ETCDCTL_ENDPOINTS")));
+  if (Status s = restore.pin->Set(manifest->id); !s.ok()) return s;
   return backup::SavedInRepository(*std::move(repository), *std::move(manifest));
 }
 
@@ -218,11 +245,15 @@ bool ReadsSavedBytes(const frontend::Command& command) {
 
 Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call,
                                                            std::function<void()>* on_success) {
-  auto saved = OpenAsSaved(call, on_success);
+  const auto restore = std::make_shared<PartialRestore>();
+  *on_success = [restore] { restore->succeeded = true; };
+  auto saved = OpenAsSaved(call, *restore);
+  if (saved.ok()) restore->saved = *saved;
   if (!saved.ok() || *saved == nullptr || !ReadsSavedBytes(*call.command)) return saved;
   bool was_encrypted = false;
   auto plain = backup::Decrypted(*saved, call.Get("master-key-file"), RealFiles(),
                                  call.Variable("TMPDIR"), &was_encrypted);
+  if (plain.ok()) restore->saved = *plain;
   if (!plain.ok() || !was_encrypted || call.On("allow-plain")) return plain;
   if (Status s = CheckClusterEncrypts(call); !s.ok()) return s;
   return plain;

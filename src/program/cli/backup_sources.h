@@ -3,7 +3,11 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <set>
+#include <string>
 
+#include "src/services/backup/repository/marks.h"
 #include "src/services/backup/transfer/cluster.h"
 #include "src/services/backup/wiring/access.h"
 #include "src/services/frontend/client/options.h"
@@ -13,11 +17,15 @@ namespace cairn::cli {
 
 inline constexpr frontend::Flag kLimitRateFlag = {"limit-rate", "SIZE",
                                                   "the most bytes in a second, such as 50MB"};
+inline constexpr frontend::Flag kPlainFlag = {
+    "plain", "",
+    "a new repository needs no key, and is not encrypted; CAIRN_BACKUP_PLAIN=true means the same"};
 
 // InvalidArgument: the command line is wrong.
 Result<uint64_t> ReadRate(const frontend::Invocation& call);
 // From the file that this flag names.
 Result<std::string> ReadPassphrase(const frontend::Invocation& call, const std::string& flag);
+// Only a refill may name a file of `cairn backup`.
 Result<backup::Access> ReadAccess(const frontend::Invocation& call);
 Result<std::unique_ptr<backup::Repository>> OpenRepository(
     const backup::Access& access, backup::Repository::Mode mode = backup::Repository::Mode::kOpen);
@@ -27,11 +35,34 @@ Status CheckRepositoryFlags(const frontend::Invocation& call);
 // It reports to stderr. With `retries`, its calls outlast an election.
 Result<std::unique_ptr<backup::Cluster>> ReachCluster(const frontend::Invocation& call,
                                                       bool retries);
-// Keeps prunes away from a backup, and returns Pin::restore. `purpose` is the same for each attempt
-// of a restore. If the repository takes no pin, it warns and returns 0.
-Result<uint64_t> PinForRestore(const backup::Repository& repository, backup::BackupId id,
-                               const std::string& purpose);
-// See frontend::Invocation::open_backup. It may set `on_success`, which unpins the backup.
+
+// Keeps prunes away from the backup of a restore. Unless the restore Keeps it, the pin ends with this
+// object. Those of earlier attempts stay then.
+class RestorePin {
+ public:
+  // `purpose` is the same for each attempt of a restore.
+  RestorePin(backup::Repository repository, const std::string& purpose);
+  RestorePin(const RestorePin&) = delete;
+  RestorePin& operator=(const RestorePin&) = delete;
+  ~RestorePin();
+
+  // If the repository takes no pin, it only warns.
+  Status Set(backup::BackupId id);
+  void Keep() { earlier_.reset(); }
+  // The restore is complete, so the pins of all its attempts end.
+  void End() { earlier_.emplace(); }
+  // As in backup::Pin. 0: it has none.
+  uint64_t restore() const { return is_set_ ? restore_ : 0; }
+
+ private:
+  const backup::Repository repository_;
+  const uint64_t restore_;
+  bool is_set_ = false;
+  std::optional<std::set<std::string>> earlier_;  // the marks that stay; no value: all
+};
+
+// See frontend::Invocation::open_backup. It may set `on_success`, which owns the backup's pin. So
+// destroy that when the command has ended.
 Result<std::shared_ptr<frontend::SavedCluster>> OpenBackup(const frontend::Invocation& call,
                                                            std::function<void()>* on_success);
 

@@ -165,7 +165,13 @@ Printed RemoveAndSweep(const Invocation& call, const Repository& repository,
   frontend::Say("removed " + BackupsInWords(*removed));
   const Result<uint64_t> packs = backup::Sweep(repository);
   if (!packs.ok()) return packs.status();
-  return "removed " + monitor::Counted(*packs, "file", "files") + " that no backup needs\n";
+  const std::string told =
+      "removed " + monitor::Counted(*packs, "file", "files") + " that no backup needs\n";
+  if (!repository.place().KeepsRemoved()) return told;
+  return told + "This frees no room, because the bucket keeps removed files as old versions.\n" +
+         (repository.place().ExpiresRemoved()
+              ? "Its lifecycle rule deletes them later.\n"
+              : "Give it a lifecycle rule that expires noncurrent versions.\n");
 }
 
 Result<std::vector<backup::BackupId>> NamedBackups(const Invocation& call,
@@ -247,8 +253,10 @@ Printed ChangeKeyOf(const Repository& repository, const std::string& passphrase)
   }
   return std::string(
       "changed the key; put it into the members' key files now\n"
-      "The old key and an older copy of the file `config` still open all backups, also later "
-      "ones.\n");
+      "The old key opens nothing that is written from now on. With an older copy of the file\n"
+      "`config`, it still opens the earlier files. To replace them, run `cairn backup --full`, "
+      "and\n"
+      "remove the earlier backups.\n");
 }
 
 Result<int> ChangeKey(const Invocation& call) {
@@ -295,6 +303,7 @@ perhaps AWS_REGION. See docs/operating/backup.md.)",
        {"refill", "--repository=PLACE", "give the running cluster the bytes that its disks lack",
         WithRepository<RefillCluster>}},
       {{"", {frontend::kRepositoryFlag, frontend::kEncryptionKeyFlag, frontend::kCredentialsFlag}},
+       {"create", {kPlainFlag}},
        {"ls status", {client::kJsonFlag}},
        {"prune", {{"keep", "RULE", "such as last=3,hourly=24,daily=7,weekly=4,monthly=12"}}},
        {"prune rm",

@@ -18,6 +18,7 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/needed_key.h"
 #include "src/services/backup/repository/upkeep.h"
+#include "src/services/backup/transfer/attached_bytes.h"
 #include "src/services/backup/transfer/saved.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/restore.h"
@@ -26,8 +27,6 @@
 namespace cairn::cli {
 namespace {
 
-std::string NotesOf(const etcd::restore::Restored&) { return ""; }
-
 std::vector<std::string> KindsOf(const offline::RestoredArchive& restored) {
   std::vector<std::string> kinds;
   kinds.reserve(restored.stores.size());
@@ -35,11 +34,12 @@ std::vector<std::string> KindsOf(const offline::RestoredArchive& restored) {
   return kinds;
 }
 
-std::string NotesOf(const offline::RestoredArchive& restored) {
-  const std::vector<std::string> kinds = KindsOf(restored);
-  return NotesOn(kinds, &frontend::OutsideData::after_backup) +
-         NotesOn(kinds, &frontend::OutsideData::after_going_back);
-}
+constexpr char kNoteOnRefill[] =
+    "The members then fetch the bytes of objects and files.\n"
+    "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
+    "Then check each file system with `cairn fs fsck`.\n"
+    "Nothing is freed until `cairn objects resume`, and no object or snapshot expires.\n"
+    "Data nodes and workers need new tokens.\n";
 
 std::string NoteOnKey(const backup::NeededKey& key) {
   if (key.id() == 0) return "";
@@ -92,7 +92,7 @@ Status RefuseGapsIfAvoidable(const backup::Repository& repository, const backup:
 // Stores that are not wanted are not read, so their damage does no harm.
 Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
   for (const std::string& name : flags.without) {
-    if (name == placement::kDefaultStore)
+    if (name == placement::kDefaultStore && (flags.store.empty() || flags.store == name))
       return Invalid(
           "the default store has the users, so it is needed; --store restores one other alone");
     if (std::erase_if(manifest->stores, [&](const auto& store) { return store.name == name; }) == 0)
@@ -110,20 +110,25 @@ Status LeaveOut(const RestoreFlags& flags, backup::Manifest* manifest) {
 }
 
 // A store that comes back alone needs the root of a closed cluster, who is in the default store.
-// Returns a warning if that store is damaged, which must not keep the other from coming back.
-Result<std::string> AddStoreOfUsers(const backup::Repository& repository, backup::Manifest all,
-                                    backup::Manifest* manifest) {
+// Returns a warning if the operator does without that.
+Result<std::string> AddStoreOfUsers(const backup::Repository& repository, const RestoreFlags& flags,
+                                    backup::Manifest all, backup::Manifest* manifest) {
   const std::string name(placement::kDefaultStore);
   if (manifest->Find(name) != nullptr) return std::string();
+  if (std::ranges::count(flags.without, name) > 0)
+    return std::string("Without the saved users, it is OPEN unless the store has its own.\n");
   std::erase_if(all.stores, [&](const auto& store) { return store.name != name; });
   if (all.stores.empty()) return std::string();
   const archive::Input trial = backup::AsArchive(repository, all);
   std::string buffer(1 << 20, '\0');
   Result<size_t> read = trial(buffer);
   while (read.ok() && *read > 0) read = trial(buffer);
-  if (read.status().code() == StatusCode::kDataLoss)
-    return std::string(
-        "The saved users are damaged, so it is OPEN unless the store has its own.\n");
+  if (read.status().code() == StatusCode::kDataLoss) {
+    return Status(
+        StatusCode::kDataLoss,
+        "the saved users are damaged, so the store would be open unless it has its own. Take "
+        "another --backup, or accept that with --without=default");
+  }
   if (!read.ok()) return read.status();
   manifest->stores.insert(manifest->stores.begin(), all.stores.front());
   return std::string();
@@ -139,7 +144,7 @@ Result<std::string> PrepareBackup(const backup::Repository& repository, const Re
     return s;
   backup::Manifest all = *manifest;
   if (Status s = LeaveOut(flags, manifest); !s.ok()) return s;
-  const Result<std::string> on_users = AddStoreOfUsers(repository, std::move(all), manifest);
+  const Result<std::string> on_users = AddStoreOfUsers(repository, flags, std::move(all), manifest);
   if (!on_users.ok()) return on_users.status();
   std::string warning = *on_users;
   if (!manifest->whole()) {
@@ -174,6 +179,63 @@ void NoteRefillBeforeStores(const backup::RefillNote& note, datadir::OfflineFold
   };
 }
 
+Result<offline::RestoredArchive> RunArchiveRestore(env::posix::RealEnv& real,
+                                                   datadir::RestoreOptions options,
+                                                   offline::ArchiveOptions archive) {
+  Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");
+  const auto restoring = offline::RestoreArchive(real.env(), std::move(options), std::move(archive),
+                                                 [&](Result<offline::RestoredArchive> result) {
+                                                   restored = std::move(result);
+                                                   real.loop().Stop();
+                                                 });
+  real.loop().Run();
+  return restored;
+}
+
+// The members read the bytes from the file itself. Those from a pipe wait in the data directory.
+Result<std::string> RestoreFromFile(env::posix::RealEnv& real, datadir::RestoreOptions options,
+                                    const RestoreFlags& flags) {
+  using env::posix::Pipe;
+  env::FileSystem& files = real.env().files;
+  const std::string data_dir = options.folder.data_dir;
+  const bool wants_bytes = flags.store.empty() || flags.store == objects::kStoreName;
+  offline::ArchiveOptions archive{.store = flags.store, .witness = flags.witness};
+  std::unique_ptr<Pipe> pipe;
+  std::string bytes_at;  // empty: the backup has none
+  if (Pipe::IsNamedBy(flags.backup)) {
+    auto opened = Pipe::Open(flags.backup, Pipe::Direction::kIn);
+    if (!opened.ok()) return opened.status();
+    pipe = *std::move(opened);
+    // The attachments come last. By then the restore has locked the folder, and it has not ended.
+    const auto keep = [&, write = backup::AttachmentsInto(files, backup::RefillBytesIn(data_dir))](
+                          std::string_view name, std::string_view bytes) {
+      if (!wants_bytes) return OkStatus();
+      if (Status s = write(name, bytes); !s.ok() || !bytes_at.empty()) return s;
+      bytes_at = backup::RefillBytesIn(data_dir);
+      return env::ReplaceFile(files, backup::RefillNoteIn(data_dir),
+                              codec::Encode(backup::RefillNote()));
+    };
+    archive.pipe =
+        archive::TapAttachments([&pipe](std::span<char> into) { return pipe->Read(into); }, keep);
+  } else if (wants_bytes && archive::HasAttachments(files, flags.backup)) {
+    bytes_at = env::posix::RealPath(flags.backup);
+    NoteRefillBeforeStores({{bytes_at}}, &options.folder);
+  }
+  const Result<offline::RestoredArchive> restored =
+      RunArchiveRestore(real, std::move(options), std::move(archive));
+  if (!restored.ok()) return restored.status();
+  const std::vector<std::string> kinds = KindsOf(*restored);
+  std::string told = Describe(*restored);
+  if (pipe == nullptr && flags.store.empty())
+    told += NoteOnKey(backup::NeededKey::Of(files, flags.backup));
+  if (bytes_at.empty() || kinds.empty()) {
+    return told + NotesOn(kinds, &frontend::OutsideData::after_backup) +
+           NotesOn(kinds, &frontend::OutsideData::after_going_back);
+  }
+  return told + "The bytes are in " + Quoted(bytes_at) +
+         ". That is the repository for the refill, and must stay until its end.\n" + kNoteOnRefill;
+}
+
 Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                           datadir::RestoreOptions options,
                                           const RestoreFlags& flags) {
@@ -181,25 +243,18 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
   if (!repository.ok()) return repository.status();
   Result<backup::Manifest> manifest = backup::Choose(**repository, flags.backup);
   if (!manifest.ok()) return manifest.status();
-  const Result<uint64_t> restore = PinForRestore(
-      **repository, manifest->id, codec::Encode(options.identity.self, options.folder.data_dir));
-  if (!restore.ok()) return restore.status();
+  RestorePin pin(**repository, codec::Encode(options.identity.self, options.folder.data_dir));
+  if (Status s = pin.Set(manifest->id); !s.ok()) return s;
   const std::vector<backup::SavedStore> all = manifest->stores;
   const Result<std::string> warning = PrepareBackup(**repository, flags, &*manifest);
   if (!warning.ok()) return warning;
   const backup::Access access = WithRealPaths(*flags.repository);
   if (manifest->Find(objects::kStoreName) != nullptr)
-    NoteRefillBeforeStores({access, *restore}, &options.folder);
+    NoteRefillBeforeStores({access, pin.restore()}, &options.folder);
   options.backup = "backup " + std::to_string(manifest->id.number);
-  Result<offline::RestoredArchive> restored = Status(StatusCode::kInternal, "it did not end");
-  const auto restoring = offline::RestoreArchive(
-      real.env(), std::move(options),
-      {flags.store, flags.witness, backup::AsArchive(**repository, *manifest)},
-      [&](Result<offline::RestoredArchive> result) {
-        restored = std::move(result);
-        real.loop().Stop();
-      });
-  real.loop().Run();
+  Result<offline::RestoredArchive> restored =
+      RunArchiveRestore(real, std::move(options),
+                        {flags.store, flags.witness, backup::AsArchive(**repository, *manifest)});
   if (restored.status().code() == StatusCode::kDataLoss) {
     return Status(StatusCode::kDataLoss,
                   restored.status().message() +
@@ -216,15 +271,11 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
                                 : NoteOnKey(backup::NeededKey::Of(**repository, *manifest)) +
                                       NoteOnSchedule(*manifest, access));
   if (std::ranges::count(KindsOf(*restored), objects::kStoreName) == 0) {
-    if (*restore != 0) (void)backup::UnpinRestore(**repository, *restore);  // or else it expires
+    pin.End();
     return told;
   }
-  return told +
-         "The members then fetch the bytes of objects and files.\n"
-         "Run `cairn repository refill`: it returns when all bytes are back, and reports damage.\n"
-         "Then check each file system with `cairn fs fsck`.\n"
-         "Nothing is freed until `cairn objects resume`, and no object or snapshot expires.\n"
-         "Data nodes and workers need new tokens.\n";
+  pin.Keep();
+  return told + kNoteOnRefill;
 }
 
 }  // namespace
@@ -232,33 +283,21 @@ Result<std::string> RestoreFromRepository(env::posix::RealEnv& real,
 Result<std::string> RunRestore(env::posix::RealEnv& real, datadir::RestoreOptions options,
                                const RestoreFlags& flags) {
   if (flags.repository) return RestoreFromRepository(real, std::move(options), flags);
-  using env::posix::Pipe;
-  offline::ArchiveOptions archive{.store = flags.store, .witness = flags.witness};
-  std::unique_ptr<Pipe> pipe;
-  if (Pipe::IsNamedBy(flags.backup)) {
-    auto opened = Pipe::Open(flags.backup, Pipe::Direction::kIn);
-    if (!opened.ok()) return opened.status();
-    pipe = *std::move(opened);
-    archive.pipe = [&pipe](std::span<char> into) { return pipe->Read(into); };
-  }
-  const bool whole = pipe != nullptr || archive::IsArchive(real.env().files, flags.backup);
-  if (!whole && !flags.store.empty()) {
+  if (env::posix::Pipe::IsNamedBy(flags.backup) ||
+      archive::IsArchive(real.env().files, flags.backup))
+    return RestoreFromFile(real, std::move(options), flags);
+  if (!flags.store.empty()) {
     const auto file = etcd::restore::BackupFile::Open(real.env().files, flags.backup, false);
     if (!file.ok()) return file.status();
     return Invalid(Quoted(flags.backup) + " is a backup of a single store; leave out --store");
   }
   Result<std::string> outcome = Status(StatusCode::kInternal, "it did not end");
-  const auto done = [&](const auto& restored) {
-    outcome = restored.ok() ? Result<std::string>(Describe(*restored) + NotesOf(*restored))
-                            : restored.status();
-    real.loop().Stop();
-  };
-  const auto restoring =
-      whole ? offline::RestoreArchive(real.env(), std::move(options), std::move(archive), done)
-            : etcd::restore::Restore(real.env(), std::move(options), done);
+  const auto restoring = etcd::restore::Restore(
+      real.env(), std::move(options), [&](const Result<etcd::restore::Restored>& restored) {
+        outcome = restored.ok() ? Result<std::string>(Describe(*restored)) : restored.status();
+        real.loop().Stop();
+      });
   real.loop().Run();
-  if (outcome.ok() && whole && pipe == nullptr && flags.store.empty())
-    *outcome += NoteOnKey(backup::NeededKey::Of(real.env().files, flags.backup));
   return outcome;
 }
 

@@ -104,7 +104,7 @@ value. With authentication on, this needs the role root. See docs/operating/sett
        {"set", "NAME=VALUE...", "change these settings, all or none", ChangeSettings},
        {"rm", "NAME...", "bring the defaults of these settings back", ChangeSettings}},
       {{"", {client::kJsonFlag}}, client::ConnectionFlags()},
-      "cairn settings set backup-repository=/mnt/backups backup-every=10m",
+      "cairn settings set backup-every=10m backup-keep=hourly=24,daily=7",
       "0 if it is done. 1 if not; the message says why. 2 if a name or a value is wrong."};
 }
 

@@ -118,6 +118,8 @@ Status SiteJob::Attempt() {
 }
 
 Status SiteJob::Open() {
+  // Later backups need the new key.
+  if (repository_ != nullptr && repository_->HasNewKey()) repository_.reset();
   if (repository_ != nullptr) return OkStatus();
   const Result<backup::Access> access = config_.PresentAccess(files_);
   if (!access.ok()) return access.status();
@@ -230,7 +232,7 @@ Status SiteJob::Follow() {
   if (Status s = Apply(*newest, MapOf(*newest, view_.members, view_.has_files)); !s.ok()) return s;
   if (view_.leads && view_.has_files) {
     if (Status s = ApplyFiles(*newest).status(); !s.ok()) return s;
-    if (Status s = Refill(&*newest); !s.ok()) return s;
+    if (Status s = RefillFollowed(*newest); !s.ok()) return s;
   }
   if (Status s = NoteApplied(*newest); !s.ok()) return s;
   if (cluster_->Now() >= next_scrub_) {
@@ -287,6 +289,19 @@ Status SiteJob::Refill(const backup::Manifest* manifest) {
   const Result<FilesView> files = member_.ReadFilesView(*cluster_);
   if (!files.ok() || files->lacking == 0) return files.status();
   return backup::Refill(*cluster_, *repository_, backup::RefillOptions{.first = manifest}).status();
+}
+
+// A backup from before this standby's first pin has left out its trash, which the records still name.
+// The next backup brings those bytes or removes the records, and so does a promotion.
+Status SiteJob::RefillFollowed(const backup::Manifest& manifest) {
+  if (manifest.id == refilled_without_trash_) return OkStatus();
+  Status refilled = Refill(&manifest);
+  cairnpb::BackupHead head;
+  if (refilled.code() != StatusCode::kDataLoss || !manifest.whole() ||
+      !head.ParseFromString(manifest.head) || head.trimmed_extents().empty())
+    return refilled;
+  refilled_without_trash_ = manifest.id;
+  return OkStatus();
 }
 
 // The bytes stay encrypted, so only a promotion would show that the key is missing.

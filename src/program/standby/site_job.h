@@ -61,6 +61,7 @@ class SiteJob {
   // Returns the label that `files` has then.
   Result<std::string> ApplyFiles(const backup::Manifest& manifest);
   Status Refill(const backup::Manifest* manifest);
+  Status RefillFollowed(const backup::Manifest& manifest);
   Status CheckMasterKey();
   Status Pin(NodeId reader, const backup::Manifest& manifest);
   Status Unpin(NodeId reader, const backup::Manifest& kept);
@@ -93,6 +94,7 @@ class SiteJob {
   std::map<NodeId, backup::BackupId> pinned_;  // by reader
   std::optional<env::Time> quorum_since_;
   env::Time next_attempt_, next_scrub_;
+  backup::BackupId refilled_without_trash_;
   // Of the present pass:
   backup::Cluster* cluster_ = nullptr;
   SiteView view_;

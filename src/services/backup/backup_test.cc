@@ -274,6 +274,15 @@ TEST_F(BackupTest, APruneFreesNothingWhileItCannotTellWhatABackupNeeds) {
   const size_t count = files_.size();
   EXPECT_THAT(Prune("last=1").message(), HasSubstr("while the backup 1 exists"));
   EXPECT_GE(files_.size(), count);
+
+  // It might be the other cluster's, so only a command removes it now.
+  cluster_.identity = 80;
+  ASSERT_TRUE(BackUp().ok());
+  cluster_.identity = 70;
+  EXPECT_THAT(BackUpBySchedule().message(), HasSubstr("while the backup 1 exists"));
+  EXPECT_EQ(Prune("last=9"), OkStatus());
+  EXPECT_THAT(CheckAll().problems, ElementsAre());
+  EXPECT_THAT(CheckAll().sound, ElementsAre("3", "2"));
 }
 
 TEST_F(BackupTest, APruneNoticesAMissingPackAndKeepsSoundBackupsUntilThereIsANewOne) {

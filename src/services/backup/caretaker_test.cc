@@ -233,16 +233,28 @@ TEST_F(CaretakerTest, AChangeOfTheKeyMayBeKilledAndStopsNothingThatRuns) {
   EXPECT_TRUE(Open("old").ok());
   EXPECT_THAT(Check(*running, [](auto&) {})->problems, ElementsAre(HasSubstr("half done")));
 
-  const auto renewed = *Open("new");
-  ASSERT_EQ(renewed->ChangeKey("new"), OkStatus());
+  // The repetition keeps what was saved meanwhile, and a stale change adds no key in its place.
+  const std::string old_config = files_.at("config");
+  ASSERT_TRUE(Save(cluster_, **Open("new"), {}).ok());
+  ASSERT_EQ((*Open("new"))->ChangeKey("new"), OkStatus());
   EXPECT_TRUE(running->HasNewKey());
+  EXPECT_THAT(running->ChangeKey("other").message(), HasSubstr("has just been changed"));
+  const auto renewed = *Open("new");
   // A backup that mends the copy does not bring the old key back.
   files_.erase("config.copy");
   ASSERT_TRUE(Save(cluster_, *running, {}).ok());
   EXPECT_THAT(Open("old").status().message(), HasSubstr("the key is wrong"));
   const Checked checked = *Check(*renewed, [](auto&) {});
   EXPECT_THAT(checked.problems, ElementsAre());
-  EXPECT_THAT(checked.sound, ElementsAre("2", "1"));
+  EXPECT_THAT(checked.sound, ElementsAre("3", "2", "1"));
+
+  // The old key opens no later file, not even with the old `config`.
+  AddExtent(1);
+  const BackupId later = Save(cluster_, *renewed, {})->id;
+  EXPECT_THAT(Check(*renewed, [](auto&) {})->problems, ElementsAre());
+  EXPECT_EQ(running->Read(later, kDone).status().code(), StatusCode::kUnavailable);
+  files_["config"] = old_config;
+  EXPECT_EQ((*Open("old"))->Read(later, kDone).status().code(), StatusCode::kDataLoss);
 
   files_.clear();
   EXPECT_THAT((*Open())->ChangeKey("new").message(), HasSubstr("it is not encrypted"));

@@ -23,13 +23,21 @@ class SavedCluster {
   // The pieces of that store come next. The reader must not outlive this object. NotFound names the
   // stores that there are.
   virtual Result<archive::Reader> Open(const std::string& store) = 0;
-  // All bytes of a slice that a saved store names, so ask for a few MiB at most. A file has no bytes:
-  // they come from the disks of the running cluster. DataLoss: they are gone.
+  // All bytes of a slice that a saved store names, so ask for a few MiB at most. For a file without
+  // bytes, they come from the disks of the running cluster. DataLoss: they are gone.
   virtual Result<std::string> Read(const objects::Slice& slice) = 0;
   // Decrypts a file system's inline data, whose place in a key stream is `place`.
   virtual Status Decrypt(const objects::Slice& /*place*/, std::string* /*bytes*/) {
     return {StatusCode::kUnimplemented, "this kind of backup cannot be decrypted"};
   }
+
+  // Call it once the restore has changed the cluster, and only this backup can finish it. If the
+  // command then fails, no prune removes the backup.
+  void NoteBegun() { begun_ = true; }
+  bool begun() const { return begun_; }
+
+ private:
+  bool begun_ = false;
 };
 
 inline constexpr Flag kRepositoryFlag = {"repository", "PLACE",

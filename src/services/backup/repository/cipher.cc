@@ -84,27 +84,30 @@ void Cipher::Seal(std::string_view name, std::string_view plain, std::string* fi
   const uint64_t offset = file->size();
   const std::string place = codec::Encode(name, offset);
   AppendCompressed(plain, file);
-  if (key_.empty())
+  if (keys_.empty())
     return WireWriter(file).U64(Checksum(std::string_view(*file).substr(offset), Checksum(place)));
   file->append(RandomBytes(kNonceBytes)).append(kTagBytes, '\0');
-  CHECK(Crypt(/*encrypts=*/true, key_, place, std::span(*file).subspan(offset)));
+  CHECK(Crypt(/*encrypts=*/true, std::string_view(keys_).substr(0, kKeyBytes), place,
+              std::span(*file).subspan(offset)));
 }
 
 std::optional<std::string> Cipher::Open(std::string_view name, uint64_t offset,
                                         std::string_view sealed) const {
   const std::string place = codec::Encode(name, offset);
-  const size_t trailer = key_.empty() ? kSumBytes : kNonceBytes + kTagBytes;
+  const size_t trailer = keys_.empty() ? kSumBytes : kNonceBytes + kTagBytes;
   if (sealed.size() <= trailer) return std::nullopt;
   const size_t size = sealed.size() - trailer;
-  if (key_.empty()) {
+  if (keys_.empty()) {
     const uint64_t sum = Checksum(sealed.substr(0, size), Checksum(place));
     if (WireReader(sealed.substr(size)).U64() != sum) return std::nullopt;
     return Decompress(sealed.substr(0, size));
   }
-  std::string packed(sealed);
-  if (!Crypt(/*encrypts=*/false, key_, place, packed)) return std::nullopt;
-  packed.resize(size);
-  return Decompress(packed);
+  for (size_t at = 0; at < keys_.size(); at += kKeyBytes) {
+    std::string packed(sealed);
+    if (Crypt(/*encrypts=*/false, std::string_view(keys_).substr(at, kKeyBytes), place, packed))
+      return Decompress(std::string_view(packed).substr(0, size));
+  }
+  return std::nullopt;
 }
 
 }  // namespace cairn::backup

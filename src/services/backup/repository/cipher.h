@@ -19,8 +19,9 @@ uint64_t RandomNumber();
 
 class Cipher {
  public:
-  // Without a key, it does not encrypt.
-  explicit Cipher(std::string key = {}) : key_(std::move(key)) {}
+  // Without a key, it does not encrypt. Of several, each with kKeyBytes, the first one seals, and
+  // all open.
+  explicit Cipher(std::string keys = {}) : keys_(std::move(keys)) {}
   // Takes a tenth of a second, on purpose.
   static Cipher OfPassphrase(std::string_view passphrase, std::string_view salt);
 
@@ -31,7 +32,7 @@ class Cipher {
                                   std::string_view sealed) const;
 
  private:
-  std::string key_;
+  std::string keys_;
 };
 
 }  // namespace cairn::backup

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/env/posix/sharing.h"
 #include "src/services/backup/repository/place.h"
 
 namespace cairn::backup {
@@ -14,10 +15,11 @@ class Folder final : public Place {
   Status Put(const std::string& name, std::string_view bytes) override {
     if (gives_up_()) return Interrupted();
     const std::string path = PathOf(name);
-    if (Status s = files_.CreateDirectories(env::ParentOf(path)); !s.ok()) return s;
+    if (Status s = files_.CreateDirectories(env::ParentOf(path)); !s.ok()) return Advised(s);
+    Share(name + ".new");
     if (Status s = env::ReplaceFile(files_, path, bytes); !s.ok()) {
       (void)files_.Remove(path + ".new");  // the disk may be full
-      return s;
+      return Advised(s);
     }
     // A process that was killed may have made a folder without syncing its name.
     for (std::string in = env::ParentOf(name); in != "."; in = env::ParentOf(in)) {
@@ -28,15 +30,16 @@ class Folder final : public Place {
 
   Status PutIfAbsent(const std::string& name, std::string_view bytes) override {
     if (Status s = files_.CreateDirectories(path_); !s.ok()) return s;
+    Share("lock");
     const auto lock = files_.Lock(PathOf("lock"));
-    if (!lock.ok()) return lock.status();
+    if (!lock.ok()) return Advised(lock.status());
     return files_.Exists(PathOf(name)) ? OkStatus() : Put(name, bytes);
   }
 
   Result<std::string> Get(const std::string& name, uint64_t offset, uint64_t length) override {
     if (gives_up_()) return Interrupted();
     const auto file = files_.Open(PathOf(name), env::OpenMode::kRead);
-    if (!file.ok()) return file.status();
+    if (!file.ok()) return Advised(file.status());
     const Result<uint64_t> size = (*file)->Size();
     if (!size.ok()) return size.status();
     std::string bytes(std::min(length, *size - std::min(offset, *size)), '\0');
@@ -50,7 +53,7 @@ class Folder final : public Place {
     if (gives_up_()) return Interrupted();
     auto names = files_.List(PathOf(folder));
     if (names.status().code() == StatusCode::kNotFound) return std::vector<std::string>();
-    return names;
+    return names.ok() ? names : Advised(names.status());
   }
 
   Status Remove(const std::string& name) override {
@@ -63,6 +66,18 @@ class Folder final : public Place {
 
  private:
   static Status Interrupted() { return {StatusCode::kCancelled, "interrupted"}; }
+  static Status Advised(const Status& error) {
+    if (error.code() != StatusCode::kPermissionDenied) return error;
+    return {error.code(),
+            error.message() +
+                "; if several users share the folder, give it to a common group, and run "
+                "`chmod -R g+rwX` and `chmod g+s` on it"};
+  }
+  // It makes the file, so that this is shared before it gets its final name. The caller meets any error.
+  void Share(const std::string& name) const {
+    const auto sharing = env::posix::FolderSharing::Of(path_);
+    if (sharing && files_.Open(PathOf(name), env::OpenMode::kCreate).ok()) sharing->Apply(name);
+  }
   std::string PathOf(const std::string& name) const { return path_ + "/" + name; }
 
   env::FileSystem& files_;

@@ -108,6 +108,17 @@ Status UnpinRestore(const Repository& repository, uint64_t restore) {
   return OkStatus();
 }
 
+bool HasLostManifest(const Repository& repository, BackupId id) {
+  bool damaged = false;
+  for (const Stage stage : {kDone, kCopy}) {
+    const StatusCode code =
+        repository.ReadFile(FileOf(id, stage), repository.cipher()).status().code();
+    if (code != StatusCode::kDataLoss && code != StatusCode::kNotFound) return false;
+    damaged |= code == StatusCode::kDataLoss;
+  }
+  return damaged;
+}
+
 // A prune removes the copy, and then looks for a pin. PinBackup does the reverse, so one of the two
 // sees the other.
 Result<std::vector<BackupId>> RemoveUnpinned(const Repository& repository,
@@ -129,6 +140,12 @@ Result<std::vector<BackupId>> RemoveUnpinned(const Repository& repository,
         pinned ? repository.Write(each, kCopy) : repository.Remove(each.id, kCopy);
     if (!status.ok()) return status;
     if (!pinned) removed.push_back(each.id);
+    chosen.erase(each.id);
+  }
+  for (const auto& [id, stages] : chosen) {
+    if (marks->IsPinned(id) || !HasLostManifest(repository, id)) continue;
+    if (Status s = repository.Remove(id); !s.ok()) return s;
+    removed.push_back(id);
   }
   std::ranges::sort(removed);
   return removed;

@@ -46,6 +46,9 @@ Status ClearMark(const Repository& repository, const std::string& mark);
 Status PinBackup(const Repository& repository, BackupId id, uint64_t restore, int64_t now);
 // Also removes the pins of its earlier attempts.
 Status UnpinRestore(const Repository& repository, uint64_t restore);
+// Whether nothing can restore this finished backup, because no copy of its manifest opens. One that
+// opens but makes no sense may be of a newer release.
+bool HasLostManifest(const Repository& repository, BackupId id);
 // Removes these finished backups, but none that is pinned meanwhile. Returns those that have gone.
 Result<std::vector<BackupId>> RemoveUnpinned(const Repository& repository,
                                              const std::vector<BackupId>& ids);

@@ -34,6 +34,11 @@ class Place {
   // Durable too. Ok if there is no such file.
   virtual Status Remove(const std::string& name) = 0;
 
+  // Whether a Remove has only hidden its file, as in a bucket with versions.
+  virtual bool KeepsRemoved() const { return false; }
+  // Whether the store is known to delete such files later.
+  virtual bool ExpiresRemoved() { return false; }
+
   struct Object {
     std::string bucket, key;
   };
@@ -44,6 +49,9 @@ class Place {
 // `files` outlives the place. Calls end with Cancelled once `gives_up`.
 std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
                                    std::function<bool()> gives_up);
+
+// The attachments of a file of `cairn backup`. They can only be read.
+Result<std::unique_ptr<Place>> FilePlace(env::FileSystem& files, const std::string& path);
 
 // Whether it is meant as a URL, and not as a folder.
 bool IsUrl(std::string_view place);

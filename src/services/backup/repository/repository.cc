@@ -17,7 +17,8 @@
 namespace cairn::backup {
 namespace {
 
-constexpr uint64_t kRepositoryFormat = 1;
+// Older programs refuse the second. They would take the files under a later key for damaged.
+constexpr uint64_t kRepositoryFormat = 1, kFormatWithSeveralKeys = 2;
 constexpr uint64_t kMostManifestBytes = 32 << 20;
 constexpr std::array kConfigFiles = {"config", "config.copy"};
 constexpr std::array<const char*, kStages> kStageSuffixes = {".begun", ".progress", "", ".copy"};
@@ -33,7 +34,8 @@ struct KeyRecord {
   static std::optional<KeyRecord> In(std::string_view config) {
     uint64_t format = 0;
     KeyRecord record;
-    if (!codec::Decode(config, format, record.salt, record.sealed) || format != kRepositoryFormat)
+    if (!codec::Decode(config, format, record.salt, record.sealed) ||
+        (format != kRepositoryFormat && format != kFormatWithSeveralKeys))
       return std::nullopt;
     return record;
   }
@@ -44,10 +46,12 @@ struct KeyRecord {
   std::string salt, sealed;
 };
 
-std::string ConfigWith(std::string_view salt, std::string_view passphrase, std::string_view key) {
+std::string ConfigWith(std::string_view salt, std::string_view passphrase, std::string_view keys) {
   std::string sealed;
-  if (!passphrase.empty()) Cipher::OfPassphrase(passphrase, salt).Seal("key", key, &sealed);
-  return codec::Encode(kRepositoryFormat, salt, sealed);
+  if (!passphrase.empty()) Cipher::OfPassphrase(passphrase, salt).Seal("key", keys, &sealed);
+  return codec::Encode(
+      !sealed.empty() && keys.size() > kKeyBytes ? kFormatWithSeveralKeys : kRepositoryFormat, salt,
+      sealed);
 }
 
 std::string SaltIn(std::string_view config) {
@@ -120,29 +124,34 @@ Status Repository::Unlock(std::string_view passphrase) {
     const Result<std::string> copy = ReadFile(kConfigFiles[1], Cipher());
     const auto other = copy.ok() && *copy != config_ ? KeyRecord::In(*copy) : std::nullopt;
     if (other && other->salt == record->salt) key = other->Open(passphrase);
+    // A repetition of that change replaces the new key, so nothing may use it yet.
+    if (key && key->size() > kKeyBytes) key->erase(0, kKeyBytes);
   }
   if (!key) {
     return Explain(
         Refusal("the key is wrong; give the one of its first backup, or of its last `change-key`"));
   }
-  key_ = *key;
-  cipher_ = Cipher(key_);
+  keys_ = *key;
+  cipher_ = Cipher(keys_);
   return OkStatus();
 }
 
-// Programs of 0.4.0 read the copy only if the original is damaged. So that changes last.
+// The new key counts once the original has it. So that changes last.
 Status Repository::ChangeKey(std::string_view passphrase) const {
   CHECK(!passphrase.empty());
-  if (key_.empty())
+  if (keys_.empty())
     return Explain(Refusal("it is not encrypted; back up into a new place, with a key"));
+  const std::string config =
+      ConfigWith(SaltIn(config_), passphrase, RandomBytes(kKeyBytes) + keys_);
   if (Status s = CheckIdentity(); !s.ok()) return s;
-  const std::string config = ConfigWith(SaltIn(config_), passphrase, key_);
+  // Backups may already use the key that the other change has added.
+  if (HasNewKey()) return Explain(Refusal("its key has just been changed; try again"));
   if (Status s = WriteFile(kConfigFiles[1], config, Cipher()); !s.ok()) return s;
   return WriteFile(kConfigFiles[0], config, Cipher());
 }
 
 bool Repository::HasNewKey() const {
-  if (key_.empty()) return false;
+  if (keys_.empty()) return false;
   const Result<std::string> config = ReadConfig();
   return config.ok() && *config != config_ && SaltIn(*config) == SaltIn(config_);
 }
@@ -279,8 +288,13 @@ Result<std::string> Repository::ReadFile(const std::string& name, const Cipher& 
     return Status(StatusCode::kNotFound, Damaged(name, "missing").message());
   if (!sealed.ok()) return Explain(sealed.status());
   std::optional<std::string> plain = cipher.Open(name, 0, *sealed);
-  if (!plain) return Damaged(name);
-  return *std::move(plain);
+  if (plain) return *std::move(plain);
+  if (&cipher != &cipher_ || keys_.empty()) return Damaged(name);
+  const Result<std::string> config = ReadConfig();
+  if (config.status().code() == StatusCode::kUnavailable) return config.status();
+  if (!config.ok() || *config == config_) return Damaged(name);
+  return Explain(
+      {StatusCode::kUnavailable, "its key has been changed; try again with the new one"});
 }
 
 Status Repository::WriteFile(const std::string& name, std::string_view plain,

@@ -58,9 +58,11 @@ class Repository {
   std::vector<Status> CheckConfig() const;
   // Writes them again.
   Status MendConfig() const;
-  // Seals the key of the data under another passphrase. After a crash, both may open it.
+  // Adds a key for new data, and seals all keys under another passphrase. After a crash, both may
+  // open the repository, and the new key is not in use yet.
   Status ChangeKey(std::string_view passphrase) const;
-  // Whether that has happened since Open. It affects only the next Open.
+  // Whether that has happened since Open. This object then still writes, but what others write
+  // is Unavailable to it.
   bool HasNewKey() const;
 
   // A copy whose listings leave out the backups before this one, and their marks. So their cost does
@@ -96,7 +98,7 @@ class Repository {
   std::shared_ptr<Place> place_;
   std::string name_;
   std::string config_;
-  std::string key_;  // of the data; empty: it is not encrypted
+  std::string keys_;  // of the data, as for Cipher; empty: it is not encrypted
   Cipher cipher_;
   uint64_t since_ = 0;
   bool is_new_ = false;

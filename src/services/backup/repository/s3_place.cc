@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <atomic>
 #include <cinttypes>
 #include <cstdio>
 #include <utility>
@@ -48,6 +49,16 @@ Status CheckStored(const Result<s3::ClientAnswer>& answer) {
   if (!answer.ok() || answer->Header("etag")) return answer.status();
   return {StatusCode::kUnavailable,
           "its answer to an upload has no ETag, so the file may be lost; check proxies on the way"};
+}
+
+// Whether this lifecycle rule deletes the old versions of all files under `prefix`.
+bool ExpiresOldVersions(const s3::XmlElement& rule, std::string_view prefix) {
+  const s3::XmlElement* const filter = rule.Child("Filter");
+  const auto is_prefix = [](const s3::XmlElement& part) { return part.name == "Prefix"; };
+  if (filter != nullptr && !std::ranges::all_of(filter->children, is_prefix)) return false;
+  return rule.TextOf("Status") == "Enabled" &&
+         rule.Child("NoncurrentVersionExpiration") != nullptr &&
+         prefix.starts_with((filter != nullptr ? *filter : rule).TextOf("Prefix").value_or(""));
 }
 
 class Bucket final : public Place {
@@ -117,8 +128,25 @@ class Bucket final : public Place {
   }
 
   Status Remove(const std::string& name) override {
-    const Status removed = client_->Call({"DELETE", PathOf(name)}).status();
-    return removed.code() == StatusCode::kNotFound ? OkStatus() : removed;
+    const auto answer = client_->Call({"DELETE", PathOf(name)});
+    if (answer.status().code() == StatusCode::kNotFound) return OkStatus();
+    // While versioning is suspended, the marker takes the file's place.
+    if (answer.ok()) {
+      keeps_removed_ = answer->Header("x-amz-delete-marker") == "true" &&
+                       answer->Header("x-amz-version-id") != "null";
+    }
+    return answer.status();
+  }
+
+  bool KeepsRemoved() const override { return keeps_removed_; }
+
+  bool ExpiresRemoved() override {
+    const auto answer = client_->Call({"GET", "/" + bucket_, {{"lifecycle", ""}}});
+    s3::XmlElement rules;
+    return answer.ok() && !s3::ParseXml(answer->body, "LifecycleConfiguration", &rules) &&
+           std::ranges::any_of(rules.children, [this](const s3::XmlElement& rule) {
+             return ExpiresOldVersions(rule, prefix_);
+           });
   }
 
   std::optional<Object> ObjectOf(const std::string& name) const override {
@@ -130,6 +158,7 @@ class Bucket final : public Place {
 
   const std::string bucket_, prefix_;
   const std::unique_ptr<S3Client> client_;
+  std::atomic<bool> keeps_removed_ = false;
 };
 
 struct S3Url {

@@ -286,6 +286,24 @@ const Manifest* ApplyRule(const frontend::Retention& rule,
   return sound;
 }
 
+// Nothing tells the cluster of such a backup. So none is returned if the repository has backups of a
+// cluster without any that `counts`.
+std::vector<BackupId> LostManifests(const Repository& repository, Contents contents,
+                                    const std::vector<Manifest>& readable,
+                                    const std::function<bool(const Manifest&)>& counts) {
+  for (const Manifest& each : readable) contents.erase(each.id);
+  std::vector<BackupId> lost;
+  for (const auto& [id, stages] : contents) {
+    if (stages.finished() && HasLostManifest(repository, id)) lost.push_back(id);
+  }
+  const auto is_foreign = [&](const Manifest& each) {
+    return std::ranges::none_of(
+        readable, [&](const Manifest& own) { return IsSameCluster(own, each) && counts(own); });
+  };
+  if (!lost.empty() && std::ranges::any_of(readable, is_foreign)) lost.clear();
+  return lost;
+}
+
 void NoteProblem(const Status& status, Checked* checked) {
   std::vector<std::string>& all = checked->problems;
   if (!status.ok() && all.size() < kMostProblems && std::ranges::count(all, status.message()) == 0)
@@ -396,6 +414,7 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
   if (!marks.ok()) return marks.status();
   Result<std::vector<Manifest>> all = repository.ReadFinished(*contents);
   if (!all.ok()) return all.status();
+  const std::vector<BackupId> lost = LostManifests(repository, *contents, *all, counts);
   std::erase_if(*all, std::not_fn(counts));
   std::map<Series, std::vector<const Manifest*>> by_series;
   for (const Manifest& each : *all) by_series[each.series()].push_back(&each);
@@ -413,6 +432,10 @@ Result<std::vector<BackupId>> Expired(const Repository& repository, const fronte
     for (const auto& [key, series] : by_series) {
       const size_t before = expired.size();
       const Manifest* sound = ApplyRule(rule, series, *damaged, &expired);
+      for (const BackupId id : lost) {
+        if (sound != nullptr && sound->id > id && std::ranges::count(expired, id) == 0)
+          expired.push_back(id);
+      }
       std::erase_if(expired, [&](BackupId id) { return marks->IsPinned(id); });
       if (sound != nullptr && expired.size() > before) successors.push_back(*sound);
     }

@@ -49,7 +49,8 @@ Result<std::set<BackupId>> KnownDamaged(const Repository& repository, const Cont
 
 // The backups that `rule` does not keep, among those that `counts`. Each series counts by itself. A
 // backup with gaps never pushes out a whole one. A damaged one pushes out none, and stays until
-// there is a later sound one. So does one whose master key was lost. Pinned ones stay.
+// there is a later sound one. So does one whose master key was lost. One whose manifest is lost goes
+// then, unless it may be of a cluster that does not count. Pinned ones stay.
 // Remove the result with RemoveUnpinned.
 Result<std::vector<BackupId>> Expired(const Repository& repository, const frontend::Retention& rule,
                                       const std::function<bool(const Manifest&)>& counts);

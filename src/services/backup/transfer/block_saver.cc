@@ -19,6 +19,8 @@ namespace {
 // A window with more is written anew, so that a restore needs few requests.
 constexpr size_t kMostParts = 64;
 constexpr size_t kMostWaitingEdits = 1 << 16, kExtentsInARequest = 256;
+// The manifest names so many. The next backup lists all extents behind them.
+constexpr size_t kMostTrimmedExtents = 1 << 14;
 constexpr env::Duration kHelperShunnedFor = env::seconds(300);
 // The keys of the ledger's extents. Each change of an extent's references rewrites its record.
 constexpr std::string_view kExtentRecords = "Le";
@@ -87,6 +89,10 @@ Result<WindowScope> FindWindowScope(BlobReader& blobs, const Manifest& earlier,
   if (head.settled_extent() == 0 || from == nullptr || to == nullptr || !Continues(made, earlier))
     return WindowScope();
   WindowScope scope{head.settled_extent()};
+  // Their trash may count now, for example because a slow download has pinned it.
+  for (const uint64_t extent : head.trimmed_extents()) {
+    if (extent <= scope.settled) scope.changed.push_back(extent);
+  }
   const Status visited =
       VisitChangedKeys(blobs, *from, *to, kExtentRecords,
                        [&](std::string_view key, std::optional<std::string_view>) {
@@ -98,6 +104,7 @@ Result<WindowScope> FindWindowScope(BlobReader& blobs, const Manifest& earlier,
     return WindowScope();
   if (!visited.ok()) return visited;
   std::ranges::sort(scope.changed);
+  scope.changed.erase(std::unique(scope.changed.begin(), scope.changed.end()), scope.changed.end());
   return scope;
 }
 
@@ -113,6 +120,7 @@ BlockSaver::BlockSaver(Cluster& cluster, Meter& meter, NewPacks& packs, const Tr
 
 Status BlockSaver::Run(const WindowScope& scope, uint64_t last_extent, Manifest* made) {
   number_ = made->id.number;
+  without_ = scope.without;
   Status status = scope.suspect ? OkStatus() : Update(scope);
   if (status.code() == StatusCode::kUnimplemented) status = Update({});
   if (scope.suspect || status.code() == StatusCode::kDataLoss) {
@@ -129,8 +137,11 @@ Status BlockSaver::Run(const WindowScope& scope, uint64_t last_extent, Manifest*
   // A later extent may be in the tree, and never in a saved `files`. No change would then name it.
   cairnpb::BackupHead head;
   CHECK(head.ParseFromString(made->head));
-  head.set_settled_extent(first_incomplete_ == 0 ? last_extent
-                                                 : std::min(last_extent, first_incomplete_ - 1));
+  uint64_t settled =
+      first_incomplete_ == 0 ? last_extent : std::min(last_extent, first_incomplete_ - 1);
+  head.mutable_trimmed_extents()->Add(trimmed_.begin(), trimmed_.end());
+  if (trimmed_.size() == kMostTrimmedExtents) settled = std::min(settled, *trimmed_.rbegin());
+  head.set_settled_extent(settled);
   head.set_avoided_damage(ChecksumOfPacks(packs_.damaged));
   made->head = head.SerializeAsString();
   return OkStatus();
@@ -140,6 +151,7 @@ Status BlockSaver::Run(const WindowScope& scope, uint64_t last_extent, Manifest*
 Status BlockSaver::Update(const WindowScope& scope) {
   open_.clear();
   threads_.clear();
+  trimmed_.clear();
   seen_blocks_ = missing_blocks_ = first_incomplete_ = 0;
   base_.emplace(blobs_, tree_);
   Status status = UpdateChanged(scope.changed);
@@ -155,6 +167,7 @@ Status BlockSaver::UpdateChanged(const std::vector<uint64_t>& changed) {
     const auto end = next + std::min<ptrdiff_t>(changed.end() - next, kExtentsInARequest);
     blockspb::ListRequest request;
     request.mutable_only()->Add(next, end);
+    *request.mutable_without() = without_;
     const auto page = cluster_.Ask(frontend::kListBlocksCall, request);
     if (!page.ok()) return page.status();
     if (!page->filtered()) return {StatusCode::kUnimplemented, "the member lists all extents"};
@@ -173,6 +186,7 @@ Status BlockSaver::UpdateFrom(uint64_t first) {
   for (uint64_t from = first; from != UINT64_MAX;) {
     blockspb::ListRequest request;
     request.set_from(from);
+    *request.mutable_without() = without_;
     const auto page = cluster_.Ask(frontend::kListBlocksCall, request);
     if (!page.ok()) return page.status();
     if (from == first) last_extent = page->last_extent();
@@ -187,6 +201,8 @@ Status BlockSaver::UpdateFrom(uint64_t first) {
 Status BlockSaver::AddExtents(const blockspb::ListReply& page) {
   total_bytes_ = page.named_bytes();
   listed_.clear();
+  trimmed_.insert(page.trimmed().begin(), page.trimmed().end());
+  while (trimmed_.size() > kMostTrimmedExtents) trimmed_.erase(std::prev(trimmed_.end()));
   for (const blockspb::Blocks& extent : page.extents()) {
     std::array<BlockSet, objects::kExtentBlocks / kWindowBlocks> live;
     for (const uint32_t block : NumbersOf(extent))
@@ -342,7 +358,7 @@ Status BlockSaver::End(const Window& window) {
 
 Status BlockSaver::Note(std::string key, std::optional<std::string> value) {
   edits_[std::move(key)] = std::move(value);
-  return edits_.size() < kMostWaitingEdits ? OkStatus() : Edit(EditMode::kShare);
+  return keeps_edits_ || edits_.size() < kMostWaitingEdits ? OkStatus() : Edit(EditMode::kShare);
 }
 
 // Only a rewrite takes long.

@@ -22,6 +22,7 @@ struct WindowScope {
   uint64_t settled = 0;                // in all later extents,
   std::vector<uint64_t> changed = {};  // and in these, which are in order
   bool suspect = false;                // it may use packs that are marked as damaged
+  blockspb::OldTrash without = {};     // the new tree needs no blocks for these lists
 };
 // For the windows of `earlier`. `made` has its stores.
 Result<WindowScope> FindWindowScope(BlobReader& blobs, const Manifest& earlier,
@@ -37,6 +38,8 @@ class BlockSaver {
   // Adds the bytes to `made`. Those that no disk gives are counted, and left out. The caller holds
   // the cluster's bytes, and has saved `files` since it got `last_extent` with that hold.
   Status Run(const WindowScope& scope, uint64_t last_extent, Manifest* made);
+  // For a place that cannot be read. The tree is then written at once, at the end.
+  void KeepEditsInMemory() { keeps_edits_ = true; }
   // The forerunner's windows, with all changes so far. Call it from `tick`.
   Result<Tree> Progress();
 
@@ -79,7 +82,9 @@ class BlockSaver {
   std::optional<TreeReader> base_;
   Tree tree_;
   TreeEdits edits_;  // that `tree_` lacks
-  bool rewriting_ = false;
+  bool rewriting_ = false, keeps_edits_ = false;
+  blockspb::OldTrash without_;
+  std::set<uint64_t> trimmed_;    // the extents with blocks of that trash
   std::set<std::string> listed_;  // the windows of the current page
   uint64_t seen_blocks_ = 0, missing_blocks_ = 0, total_bytes_ = 0;
   uint64_t first_incomplete_ = 0;                 // extent; 0: none

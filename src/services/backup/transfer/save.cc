@@ -9,13 +9,13 @@
 #include "src/services/backup/repository/marks.h"
 #include "src/services/backup/repository/upkeep.h"
 #include "src/services/backup/transfer/block_saver.h"
+#include "src/services/backup/transfer/bytes_hold.h"
 #include "src/services/backup/transfer/store_saver.h"
 #include "src/services/mount/machine/commands.h"
 
 namespace cairn::backup {
 namespace {
 
-constexpr env::Duration kBetweenRenewals = env::seconds(60);
 // Progress is noted this often, so that it costs a fiftieth of the time.
 constexpr env::Duration kLeastBetweenNotes = env::seconds(1), kMostBetweenNotes = env::seconds(30);
 
@@ -57,9 +57,11 @@ class Saving {
       if (!outcome.ok()) return outcome.status();
       announced = *outcome;
     }
+    // The announcement has a random name, so the cluster has it only if it keeps the repository.
+    hold_.emplace(cluster_, packs_.run, repository_.place().ObjectOf(FileOf(made_.id, kBegun)));
     Status status = SaveAll();
     blocks_.reset();
-    if (holds_) (void)Hold(/*seconds=*/0);  // or else it expires
+    hold_.reset();
     if (status.ok()) status = Commit();
     // A prune removes what stays here.
     if (status.ok() || !has_progress_) (void)repository_.Remove(made_.id, kDone);
@@ -77,6 +79,8 @@ class Saving {
     const Result<Marks> marks = Marks::Read(repository_);
     if (!marks.ok()) return marks.status();
     packs_.damaged = marks->damaged;
+    is_followed_ =
+        std::ranges::any_of(marks->pins, [](const Pin& pin) { return pin.restore != 0; });
     const uint64_t last = contents->empty() ? 0 : contents->begin()->first.number;
     if (Status s = Plan({std::max(last, marks->distrusted) + 1, packs_.run}); !s.ok()) return s;
     if (Status s = CountRestarts(*contents); !s.ok()) return s;
@@ -102,7 +106,7 @@ class Saving {
       return {StatusCode::kFailedPrecondition,
               "the member is too old for repositories; upgrade it, or run `cairn backup FILE`"};
     }
-    began_ = renewed_ = cluster_.Now();
+    began_ = cluster_.Now();
     next_note_ = began_ + kLeastBetweenNotes;
     made_ = {};
     made_.id = id;
@@ -175,15 +179,14 @@ class Saving {
     return used;
   }
 
-  // The hold begins first, and the blocks are listed last. So they include all that the stores name.
   Status SaveAll() {
     uint64_t last_extent = 0;
     if (HasBytes(plan_)) {
-      const Result<blockspb::HoldReply> held = Hold(kLongestSilenceSeconds);
-      holds_ = held.ok();
-      if (holds_) last_extent = held->last_extent();
-      if (!holds_) cluster_.Report("objects and files cannot be saved: " + held.status().message());
-      if (holds_ && held->has_object()) {
+      const Result<blockspb::HoldReply> held = hold_->Begin();
+      if (held.ok()) last_extent = held->last_extent();
+      if (!held.ok())
+        cluster_.Report("objects and files cannot be saved: " + held.status().message());
+      if (held.ok() && held->has_object()) {
         return repository_.Explain(
             {StatusCode::kFailedPrecondition,
              "it is a bucket of this cluster, and would be lost with it; give a folder, or "
@@ -193,21 +196,26 @@ class Saving {
     for (int place = 0; place < plan_.sources_size(); ++place) {
       if (Status s = SaveStore(place); !s.ok()) return s;
     }
-    if (!holds_) return OkStatus();
+    if (!hold_->holds()) return OkStatus();
     blocks_.emplace(cluster_, meter_, packs_, base_.windows,
-                    [this](bool in_doubt) { return in_doubt ? Renew() : Tick(); });
-    const Result<WindowScope> scope = FindWindowScope(blobs_, forerunner_, made_, packs_.damaged);
+                    [this](bool in_doubt) { return in_doubt ? hold_->Renew() : Tick(); });
+    Result<WindowScope> scope = FindWindowScope(blobs_, forerunner_, made_, packs_.damaged);
     if (!scope.ok()) return scope.status();
+    scope->without = old_trash_;
     if (Status s = blocks_->Run(*scope, last_extent, &made_); !s.ok()) return s;
-    return Renew();
+    return hold_->Renew();
   }
 
   Status SaveStore(int place) {
     const cairnpb::BackupStore& store = plan_.sources(place).store();
-    if (NamesBytes(store.kind()) && !holds_) {
+    if (NamesBytes(store.kind()) && !hold_->holds()) {
       made_.missing_stores.push_back(store.name());
       return OkStatus();
     }
+    // A standby purges no trash by itself, so it asks for those bytes too. Without a recent answer,
+    // they are saved as well.
+    if (store.kind() == objects::kStoreName && !is_followed_ && hold_->Renew().ok())
+      old_trash_ = hold_->old_trash();
     const SavedStore* before = base_.Find(store.name());
     StoreSaver saver(
         packs_, blobs_, meter_, [this] { return Tick(); },
@@ -228,8 +236,7 @@ class Saving {
 
   Status Tick() {
     const env::Time now = cluster_.Now();
-    if (Status s = holds_ && now - renewed_ > kBetweenRenewals ? Renew() : OkStatus(); !s.ok())
-      return s;
+    if (Status s = hold_->RenewIfDue(); !s.ok()) return s;
     if (now < next_note_) return OkStatus();
     const Status noted = NoteProgress();
     next_note_ = cluster_.Now() +
@@ -248,27 +255,6 @@ class Saving {
     progress.windows = *windows;
     has_progress_ = true;
     return repository_.Write(progress, kProgress);
-  }
-
-  Result<blockspb::HoldReply> Hold(uint32_t seconds) {
-    blockspb::HoldRequest request;
-    request.set_id(packs_.run);
-    request.set_seconds(seconds);
-    request.set_renews(holds_ && seconds > 0);
-    // The announcement has a random name, so the cluster has it only if it keeps the repository.
-    if (const auto object = repository_.place().ObjectOf(FileOf(made_.id, kBegun))) {
-      request.set_bucket(object->bucket);
-      request.set_key(object->key);
-    }
-    return cluster_.Ask(frontend::kHoldBlocksCall, request);
-  }
-
-  Status Renew() {
-    renewed_ = cluster_.Now();
-    const Status held = Hold(kLongestSilenceSeconds).status();
-    if (held.ok()) return held;
-    return {held.code(),
-            "the cluster no longer keeps the bytes for this backup: " + held.message()};
   }
 
   // A prune first removes the announcement of a silent backup, and then looks for its manifest.
@@ -298,9 +284,12 @@ class Saving {
   cairnpb::BackupPlan plan_;
   Manifest base_, made_;
   std::vector<BackupId> passed_full_;  // this backup takes their place as the best base
-  env::Time began_, renewed_, next_note_;
-  bool holds_ = false, has_progress_ = false;
-  Manifest forerunner_;  // whose windows `base_` has
+  env::Time began_, next_note_;
+  bool has_progress_ = false;
+  bool is_followed_ = false;  // a standby or a restore has pinned a backup
+  std::optional<BytesHold> hold_;
+  blockspb::OldTrash old_trash_;  // that it leaves out
+  Manifest forerunner_;           // whose windows `base_` has
   std::optional<BlockSaver> blocks_;
 };
 

@@ -8,6 +8,7 @@
 #include "src/cluster/archive/state.h"
 #include "src/objects/disk/blocks.h"
 #include "src/services/backup/repository/chain.h"
+#include "src/services/backup/repository/choice.h"
 #include "src/services/backup/repository/windows.h"
 
 namespace cairn::backup {
@@ -76,6 +77,17 @@ class ArchiveMaker {
   size_t given_ = 0;  // of these bytes
 };
 
+Status AppendSavedBlocks(BlockReader& saved, objects::ExtentId extent, objects::BlockRange blocks,
+                         std::string* to) {
+  for (uint32_t block = blocks.begin; block < blocks.end; ++block) {
+    const Result<std::string_view> data = saved.Read(extent, block);
+    if (!data.ok()) return data.status();
+    if (data->empty()) return {StatusCode::kDataLoss, "the backup lacks the bytes; try another"};
+    *to += *data;
+  }
+  return OkStatus();
+}
+
 // What the two sources share.
 class SavedStores : public frontend::SavedCluster {
  public:
@@ -134,13 +146,7 @@ class InRepository final : public SavedStores {
 
   Status AppendBlocks(objects::ExtentId extent, objects::BlockRange blocks,
                       std::string* to) override {
-    for (uint32_t block = blocks.begin; block < blocks.end; ++block) {
-      const Result<std::string_view> data = blocks_.Read(extent, block);
-      if (!data.ok()) return data.status();
-      if (data->empty()) return {StatusCode::kDataLoss, "the backup lacks the bytes; try another"};
-      *to += *data;
-    }
-    return OkStatus();
+    return AppendSavedBlocks(blocks_, extent, blocks, to);
   }
 
   const std::unique_ptr<Repository> repository_;
@@ -165,11 +171,24 @@ class InFile final : public SavedStores {
     return reader.status();
   }
 
+  Status FindBytes(env::FileSystem& files) {
+    if (!archive::HasAttachments(files, name_)) return OkStatus();
+    auto place = FilePlace(files, name_);
+    if (!place.ok()) return place.status();
+    auto opened = Repository::Open(*std::move(place), name_, "", Repository::Mode::kOpen);
+    if (!opened.ok()) return opened.status();
+    attached_ = *std::move(opened);
+    const Result<Manifest> manifest = Choose(*attached_, "");
+    if (manifest.ok()) blocks_.emplace(*attached_, std::span(&manifest->windows, 1));
+    return manifest.status();
+  }
+
  private:
   archive::Input InputWith(const std::string&) override { return archive::InputOf(*file_); }
 
   Status AppendBlocks(objects::ExtentId extent, objects::BlockRange blocks,
                       std::string* to) override {
+    if (blocks_) return AppendSavedBlocks(*blocks_, extent, blocks, to);
     blockspb::Blocks request = NoBlocksOf(extent);
     request.add_bounds(blocks.begin);
     request.add_bounds(blocks.end);
@@ -178,11 +197,13 @@ class InFile final : public SavedStores {
     *to += reply->data();
     if (NumbersOf(reply->found()).size() == blocks.end - blocks.begin) return OkStatus();
     return {StatusCode::kDataLoss,
-            "the cluster no longer has the bytes, and only a backup in a repository has its own"};
+            "the cluster no longer has the bytes, and this backup was made without them"};
   }
 
   const std::unique_ptr<env::File> file_;
   const std::unique_ptr<Cluster> cluster_;
+  std::unique_ptr<Repository> attached_;
+  std::optional<BlockReader> blocks_;
 };
 
 }  // namespace
@@ -204,6 +225,7 @@ Result<std::shared_ptr<frontend::SavedCluster>> SavedInFile(env::FileSystem& fil
   if (!file.ok()) return file.status();
   const auto saved = std::make_shared<InFile>(path, *std::move(file), std::move(cluster));
   if (Status s = saved->FindStores(); !s.ok()) return s;
+  if (Status s = saved->FindBytes(files); !s.ok()) return s;
   return std::shared_ptr<frontend::SavedCluster>(saved);
 }
 

@@ -16,7 +16,7 @@ archive::Input AsArchive(const Repository& repository, Manifest manifest);
 
 std::shared_ptr<frontend::SavedCluster> SavedInRepository(std::unique_ptr<Repository> repository,
                                                           Manifest manifest);
-// It checks the whole file first. `files` outlives the result.
+// It checks the whole file first. `cluster` gives the bytes if the file has none. `files` outlives the result.
 Result<std::shared_ptr<frontend::SavedCluster>> SavedInFile(env::FileSystem& files,
                                                             const std::string& path,
                                                             std::unique_ptr<Cluster> cluster);

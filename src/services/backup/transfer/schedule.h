@@ -27,6 +27,7 @@ struct ScheduleNews {
   std::atomic<uint64_t> attempts = 0;           // backups of this member, also failed ones
   std::atomic<bool> has_turn = false;           // no other member has saved since its last attempt
   std::atomic<uint64_t> damaged_packs = 0;
+  std::atomic<bool> prunes_free_nothing = false;  // the bucket keeps the old versions
 };
 
 class Schedule {

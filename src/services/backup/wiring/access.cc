@@ -8,6 +8,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/archive/file.h"
 #include "src/services/frontend/config/values.h"
 
 namespace cairn::backup {
@@ -33,6 +34,7 @@ bool IsAboutProxies(std::string_view variable) {
 Result<std::unique_ptr<Place>> Access::Reach(env::FileSystem& files,
                                              std::function<bool()> gives_up) const {
   if (!gives_up) gives_up = [] { return false; };
+  if (!IsUrl(place) && archive::HasAttachments(files, place)) return FilePlace(files, place);
   if (!IsUrl(place)) return FolderPlace(files, env::NormalPath(place), std::move(gives_up));
   std::vector<std::string> all = variables;
   if (std::ranges::none_of(all, IsAboutProxies)) {
@@ -46,7 +48,17 @@ Result<std::unique_ptr<Repository>> Access::Open(env::FileSystem& files, Reposit
                                                  std::function<bool()> gives_up) const {
   auto reached = Reach(files, std::move(gives_up));
   if (!reached.ok()) return reached.status();
-  return Repository::Open(*std::move(reached), place, passphrase, mode);
+  if (mode == Repository::Mode::kOpen || may_be_plain || !passphrase.empty())
+    return Repository::Open(*std::move(reached), place, passphrase, mode);
+  auto existing = Repository::Open(*std::move(reached), place, "", Repository::Mode::kOpen);
+  if (existing.status().code() != StatusCode::kNotFound) return existing;
+  // The status shows only the first 200 bytes.
+  return Status(
+      StatusCode::kFailedPrecondition,
+      "a new repository needs a key: give --encryption-key-file, or --plain to do without. "
+      "For a schedule, set backup-encryption-key-file, or backup-plain=true. "
+      "There is no repository at " +
+          Quoted(place) + " yet");
 }
 
 Result<std::string> PassphraseIn(std::string_view file) {
@@ -103,5 +115,7 @@ Result<uint64_t> ParseRate(std::string_view text) {
 }
 
 std::string RefillNoteIn(const std::string& data_dir) { return data_dir + "/member/refill"; }
+
+std::string RefillBytesIn(const std::string& data_dir) { return RefillNoteIn(data_dir) + ".bytes"; }
 
 }  // namespace cairn::backup

@@ -16,15 +16,20 @@ struct Access {
   std::string place;
   std::string passphrase = {};              // empty: it is not encrypted
   std::vector<std::string> variables = {};  // for S3, such as "AWS_REGION=eu-west-1"
+  bool may_be_plain = false;                // a new repository needs no key
 
   // `files` outlives the result. InvalidArgument: the settings are wrong. If the variables say
   // nothing about proxies, those of this process count.
   Result<std::unique_ptr<Place>> Reach(env::FileSystem& files,
                                        std::function<bool()> gives_up) const;
+  // FailedPrecondition: it would create a repository that is not encrypted, and may not.
   Result<std::unique_ptr<Repository>> Open(env::FileSystem& files, Repository::Mode mode,
                                            std::function<bool()> gives_up = nullptr) const;
 };
 void Fields(auto& io, Is<Access> auto& v) { io(v.place, v.passphrase, v.variables); }
+
+// If it is true, commands and members may create repositories without a key.
+inline constexpr char kPlainVariable[] = "CAIRN_BACKUP_PLAIN";
 
 inline constexpr size_t kMostKeyFileBytes = 64 << 10;
 // All bytes of a key's file, but for those that editors add around a text.
@@ -38,7 +43,7 @@ std::vector<std::string> VariablesOfProcess();
 Result<uint64_t> ParseRate(std::string_view text);
 
 struct RefillNote {
-  Access access;
+  Access access;         // without a place, the bytes are in RefillBytesIn
   uint64_t restore = 0;  // as in its Pin; 0: it has none
 };
 void Fields(auto& io, Is<RefillNote> auto& v) {
@@ -47,5 +52,7 @@ void Fields(auto& io, Is<RefillNote> auto& v) {
 }
 // `cairn restore` leaves its note in this file. The member fetches the bytes, and removes it.
 std::string RefillNoteIn(const std::string& data_dir);
+// A repository with the bytes of a backup that came through a pipe. It goes with the note.
+std::string RefillBytesIn(const std::string& data_dir);
 
 }  // namespace cairn::backup

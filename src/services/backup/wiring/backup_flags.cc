@@ -1,6 +1,7 @@
 #include "src/services/backup/wiring/backup_flags.h"
 
 #include <array>
+#include <cstdlib>
 
 #include "src/services/frontend/config/flag_reader.h"
 
@@ -20,6 +21,8 @@ constexpr std::array kBackupFlags = std::to_array<FlagSpec>({
      "retention rule for these backups; all keeps every one"},
     {"backup-limit-rate", FlagKind::kText, "", FlagTopic::kOwn,
      "the most bytes that a backup saves in a second, such as 50MB"},
+    {"backup-plain", FlagKind::kBool, "false", FlagTopic::kOwn,
+     "a new repository needs no key, and is not encrypted; CAIRN_BACKUP_PLAIN=true means the same"},
     {"backup-repository", FlagKind::kPath, "", FlagTopic::kOwn,
      "make backups into this folder, or into https://HOST/BUCKET/PREFIX"},
 });
@@ -45,7 +48,7 @@ FlagSet BackupFlags() { return {kBackupFlags, "Backups on a schedule:"}; }
 SettingGroup BackupSettings() {
   return {.names =
               "backup-repository backup-credentials-file backup-encryption-key-file backup-every "
-              "backup-keep backup-limit-rate backup-check-every",
+              "backup-keep backup-limit-rate backup-check-every backup-plain",
           .check = [](const FlagValues& values) { return ParseBackup(values).status(); },
           .names_place = true};
 }
@@ -55,6 +58,8 @@ Result<backup::Access> BackupConfig::PresentAccess(env::FileSystem& files) const
     return Status(StatusCode::kFailedPrecondition, flag + ": " + why.message());
   };
   backup::Access present = access;
+  if (const char* plain = std::getenv(backup::kPlainVariable))
+    present.may_be_plain |= ParseBool(plain).value_or(false);
   if (!key_file.empty()) {
     const Result<std::string> text = env::ReadWholeFile(files, key_file);
     const Result<std::string> key = text.ok() ? backup::PassphraseIn(*text) : text;
@@ -90,6 +95,7 @@ Result<BackupConfig> ParseBackup(const FlagValues& values) {
     const Status url = backup::CheckS3Url(made.access.place);
     if (!url.ok()) reader.Refuse("backup-repository", ": " + url.message());
   }
+  made.access.may_be_plain = reader.Bool("backup-plain");
   backup::Schedule::Options& schedule = made.schedule;
   schedule.every_seconds = reader.NotNegative("backup-every") / env::seconds(1);
   if (schedule.every_seconds < 1 || schedule.every_seconds > 366 * 86400)

@@ -17,9 +17,10 @@ namespace {
 
 constexpr char kBackupJob[] = "back up";
 constexpr char kCareJob[] = "prune and check backups";
-// These two only carry news in the vitals.
+// These only carry news in the vitals.
 constexpr char kLateJob[] = "back up in time";
 constexpr char kDamageJob[] = "keep backups sound";
+constexpr char kRoomJob[] = "free the room of pruned backups";
 
 // A job's repository under one set of settings.
 class ScheduledRepository {
@@ -98,7 +99,7 @@ class ScheduledBackups final : public ScheduledWork {
 class ScheduledCare final : public ScheduledWork {
  public:
   ScheduledCare(env::FileSystem& files, const config::BackupConfig& config,
-                std::shared_ptr<const ScheduleNews> news)
+                std::shared_ptr<ScheduleNews> news)
       : repository_(files, config),
         caretaker_(config.schedule),
         news_(std::move(news)),
@@ -107,7 +108,11 @@ class ScheduledCare final : public ScheduledWork {
   Status Pass(Cluster& cluster, MemberJob::Turn& turn) override {
     if (const uint64_t attempts = news_->attempts; std::exchange(attempts_, attempts) != attempts) {
       outcome_ = repository_.With(cluster, [&](const Repository& repository) {
-        return caretaker_.Run(cluster, repository);
+        Status cared = caretaker_.Run(cluster, repository);
+        Place& place = repository.place();
+        if (cared.ok())
+          news_->prunes_free_nothing = place.KeepsRemoved() && !place.ExpiresRemoved();
+        return cared;
       });
     }
     if (!news_->has_turn) outcome_ = OkStatus();
@@ -120,7 +125,7 @@ class ScheduledCare final : public ScheduledWork {
  private:
   ScheduledRepository repository_;
   Caretaker caretaker_;
-  const std::shared_ptr<const ScheduleNews> news_;
+  const std::shared_ptr<ScheduleNews> news_;
   const env::Duration every_;
   uint64_t attempts_ = 0;
   Status outcome_;
@@ -197,6 +202,12 @@ class MemberSchedule final : public Scheduling {
       damage.done = packs;
       monitor::AddBackground({damage}, vitals);
     }
+    if (news_->prunes_free_nothing && news_->has_turn) {
+      background::JobReport room;
+      room.name = kRoomJob;
+      room.done = 1;
+      monitor::AddBackground({room}, vitals);
+    }
     const int64_t last_whole = news_->last_whole_seconds;  // before its age, which is set first
     const auto silence =
         watch_.Observe(last_whole, process_.env.executor.Now(), news_->age_seconds);
@@ -241,7 +252,8 @@ class MemberSchedule final : public Scheduling {
 // The first member's that has failed, or whose news it is.
 const cairnpb::BackgroundJob* JobIn(const cairnpb::Report& report, std::string_view name) {
   for (const cairnpb::BackgroundJob& job : report.background()) {
-    if (job.name() == name && (job.failures() > 0 || name == kDamageJob)) return &job;
+    if (job.name() == name && (job.failures() > 0 || name == kDamageJob || name == kRoomJob))
+      return &job;
   }
   return nullptr;
 }
@@ -283,6 +295,17 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
               ". New backups do without them.",
           "Look after its storage. `cairn repository ls` shows the older backups that they spoil.",
           "docs/operating/backup.md#check-and-prune"}});
+  }
+  if (JobIn(report, kRoomJob) != nullptr) {
+    risks->push_back({"prunes free no room",
+                      "",
+                      {cairnpb::Problem::NOTE, "backup_versions_stay",
+                       "Prunes free no room, because the repository's bucket keeps removed files "
+                       "as old versions.",
+                       "Give the bucket a lifecycle rule that expires noncurrent versions, and let "
+                       "the repository's "
+                       "access key read that rule.",
+                       "docs/operating/backup.md#in-s3"}});
   }
 }
 

@@ -26,7 +26,9 @@ constexpr env::Duration kRetryAfterLoss = env::seconds(300);
 class Fetching {
  public:
   explicit Fetching(const frontend::Process& process)
-      : files_(process.env.files), note_(RefillNoteIn(process.config.data_dir)) {}
+      : files_(process.env.files),
+        note_(RefillNoteIn(process.config.data_dir)),
+        bytes_(RefillBytesIn(process.config.data_dir)) {}
 
   bool IsNeeded() const { return files_.Exists(note_); }
 
@@ -45,6 +47,7 @@ class Fetching {
       log::Info("the bytes of all objects and files are back");
       if (Status s = Unpin(cluster); !s.ok())
         log::Warn("the restored backup stays pinned; see `cairn repository ls`", {{"error", s}});
+      if (Status s = env::RemoveTree(files_, bytes_); !s.ok()) return s;
       return env::RemoveTree(files_, note_);
     }
     const env::Time now = cluster.Now();
@@ -71,8 +74,13 @@ class Fetching {
   }
 
   Result<std::unique_ptr<Repository>> Open(const RefillNote& note, Cluster& cluster) const {
-    return note.access.Open(files_, Repository::Mode::kOpen,
-                            [&cluster] { return cluster.stops(); });
+    const Access access = note.access.place.empty() ? Access{bytes_} : note.access;
+    auto opened =
+        access.Open(files_, Repository::Mode::kOpen, [&cluster] { return cluster.stops(); });
+    if (opened.status().code() != StatusCode::kNotFound) return opened;
+    return Status(StatusCode::kNotFound,
+                  opened.status().message() +
+                      "; put it back, or run `cairn repository refill` with its new place");
   }
 
   Status Fetch(Cluster& cluster, RefillOptions::Share share) const {
@@ -92,7 +100,7 @@ class Fetching {
   }
 
   env::FileSystem& files_;
-  const std::string note_;
+  const std::string note_, bytes_;
   uint64_t first_lacking_ = 0;
   bool has_own_share_ = false;
   env::Time lacking_since_, retry_at_;

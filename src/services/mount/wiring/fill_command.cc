@@ -250,6 +250,7 @@ client::Printed RestoreFs(const frontend::Invocation& call, FillBegin begin, Fil
   client::Printed made = filler.Run(
       begin, store->name() + (snapshot.empty() ? "" : "@" + snapshot) + " in " + backup.name(),
       [&](const FillNeed& need, FillStep& step) {
+        backup.NoteBegun();
         const Status read = ReadSavedPart(backup, *origin, need, step);
         return read.ok() && call.On("skip-lost") ? LeaveOutLost(backup, *origin, step.part, &lost)
                                                  : read;

@@ -320,6 +320,7 @@ Printed RestoreBucket(RootClient& cluster, const Invocation& call) {
   const std::string account = call.Has("account") ? call.Get("account") : saved->bucket().account();
   BucketRestore restore(steps, real.loop(), **backup, *saved);
   if (Status s = restore.Begin(account); !s.ok()) return s;
+  (*backup)->NoteBegun();
   const Status guarded = steps.SendDenials(*saved);
   if (Status s = restore.Finish(/*may_open=*/guarded.ok()); !s.ok()) {
     return Status(
