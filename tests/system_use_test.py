@@ -57,6 +57,7 @@ SYSTEM_ALLOWED = {
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),
     "src/net/http/http1_session.cc": ({"ctime"}, "writes a given time as the Date header; reads no clock"),
     "src/net/http/session.cc": ({"mutex"}, "the servers of a process share the slots; one lock per connection"),
+    "src/net/tls/admitted.h": ({"mutex"}, "see credentials.h"),
     "src/net/tls/context.h": ({"mutex"}, "see credentials.h"),
     "src/net/tls/credentials.h": ({"mutex"}, "the loops of a port share their certificates"),
     "src/program/cli/main.cc":
