@@ -61,7 +61,19 @@ std::optional<std::string> SavedAgain(std::string_view bytes) {
   }
 }
 
+// The tap must pass all bytes on, whatever it makes of them.
+void ReadAttachments(std::string_view bytes) {
+  fuzz::Machine machine;
+  const auto file = machine.WriteFile("/backup", bytes);
+  CHECK(FindAttachments(*file).ok());
+  const auto take = [](std::string_view, std::string_view) { return OkStatus(); };
+  std::string passed(bytes.size() + 1, '\0');
+  passed.resize(TapAttachments(InputOf(*file), take)(passed).value());
+  CHECK(passed == bytes);
+}
+
 void Read(std::string_view input) {
+  ReadAttachments(input);
   for (const std::string& file : {std::string(input), FileOf(input)}) {
     if (const auto saved = SavedAgain(file)) CHECK(SavedAgain(FileOf(*saved)).has_value());
   }
@@ -98,7 +110,10 @@ std::vector<std::string> Seeds() {
     AddSampleStore(to);
   }
   CHECK(SavedAgain(FileOf(input)) == input);
-  return {input, FileOf(input)};
+  Writer writer;
+  std::string attached = writer.Begin(head, /*has_attachments=*/true);
+  attached += writer.Attachment("config", "bytes");
+  return {input, FileOf(input), attached + writer.End()};
 }
 
 const bool kAdded = fuzz::AddTarget("archive", {Read, Seeds});

@@ -33,8 +33,10 @@ backup:
   repository: ""
   # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   credentialsSecret: ""
-  # A Secret with backup.key. Without it, backups are not encrypted.
+  # A Secret with backup.key. A new repository needs it, or `plain`.
   keySecret: ""
+  # A new repository needs no key, and is not encrypted.
+  plain: false
 # If no pod has data, the cluster begins with the newest backup of this repository. The Secrets are as above.
 restore:
   repository: ""

@@ -63,7 +63,7 @@ class Machine:
 
 
 class Member(Machine, AtSite, process_ends.Judged, local_cluster.Member):
-    inherited = {}
+    inherited = {"CAIRN_BACKUP_PLAIN": "true"}
 
     def __init__(self, site, name, address):
         super().__init__(name, [], f"{address}:2379", f"{address}:2380", site.folder)
@@ -257,7 +257,8 @@ class Site:
     def environment(self, user):
         """For cairn and etcdctl."""
         variables = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "ETCDCTL_ENDPOINTS": self.endpoints(),
-                     "ETCDCTL_COMMAND_TIMEOUT": f"{CALL_TIMEOUT_S}s", "ETCDCTL_DIAL_TIMEOUT": "5s"}
+                     "ETCDCTL_COMMAND_TIMEOUT": f"{CALL_TIMEOUT_S}s", "ETCDCTL_DIAL_TIMEOUT": "5s",
+                     "CAIRN_BACKUP_PLAIN": "true"}
         if user:
             variables["ETCDCTL_USER"] = f"{user}:{password_of(user)}"
         if self.tls:

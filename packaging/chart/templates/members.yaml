@@ -181,6 +181,8 @@ spec:
             - {{ print "--backup-repository=" . | quote }}
             {{- if $backup.keySecret }}
             - --backup-encryption-key-file=/backup-key/backup.key
+            {{- else if $backup.plain }}
+            - --backup-plain
             {{- end }}
             {{- end }}
             {{- range .Values.flags }}
