@@ -303,8 +303,7 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
                        "Prunes free no room, because the repository's bucket keeps removed files "
                        "as old versions.",
                        "Give the bucket a lifecycle rule that expires noncurrent versions, and let "
-                       "the repository's "
-                       "access key read that rule.",
+                       "the repository's access key read that rule.",
                        "docs/operating/backup.md#in-s3"}});
   }
 }
