@@ -249,6 +249,16 @@ class Backups(Case):
             for _ in range(2):
                 self.assertEqual(re.findall(r"(/\w+): ", cluster.cairn("fs", "fsck", "home").stdout), ["/b"])
 
+    def test_fsck_is_incomplete_while_a_disk_is_away(self):
+        with MountCluster() as cluster:
+            cluster.fs("create", "home")
+            save(cluster.mount("home") / "file", body("file"))
+            cluster.members[2].kill()
+            wait_for(lambda: (done := cluster.cairn("fs", "fsck", "home")).returncode != 1 and
+                     "could not read all copies" in self.refused(done, status=3), "the check ends")
+            cluster.members[2].start()
+            wait_for(lambda: cluster.cairn("fs", "fsck", "home").returncode == 0, "the check is complete")
+
     def test_after_a_recovery_fsck_names_the_files_without_bytes(self):
         with MountCluster(size=2, extra=QUICK_TRASH) as cluster:
             cluster.fs("create", "home")

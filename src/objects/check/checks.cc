@@ -139,16 +139,16 @@ Result<diskspb::CheckReport> Checks::Poll(const diskspb::CheckRequest& request) 
   return report;
 }
 
-Result<std::optional<std::vector<BlockRange>>> Checks::PollExtent(uint64_t check, uint64_t extent) {
+Result<std::optional<AuditOutcome>> Checks::PollExtent(uint64_t check, uint64_t extent) {
   const std::pair id(check, extent);
   std::unique_ptr<Reading>& reading = readings_[id];
   if (reading == nullptr) reading = std::make_unique<Reading>(parts_, extent);
   reading->abandoned.After(kCheckAbandonedAfter, [this, id] { readings_.erase(id); });
-  if (!reading->audit.done()) return std::optional<std::vector<BlockRange>>();
+  if (!reading->audit.done()) return std::optional<AuditOutcome>();
   const Result<AuditOutcome> outcome = reading->audit.result();
   readings_.erase(id);
   if (!outcome.ok()) return outcome.status();
-  return std::optional(outcome->lost);
+  return std::optional(*outcome);
 }
 
 }  // namespace cairn::objects

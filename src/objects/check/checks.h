@@ -10,10 +10,9 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "proto/cairn/disks.pb.h"
-#include "src/objects/extent.h"
+#include "src/objects/manager/audit.h"
 #include "src/objects/manager/manager.h"
 
 namespace cairn::objects {
@@ -26,8 +25,8 @@ class Checks {
   // After an error, or a report that has `ended`, the check is gone.
   Result<diskspb::CheckReport> Poll(const diskspb::CheckRequest& request);
   // For a check of somebody else, with any number `check`. The disks read all copies of the extent.
-  // Call it again until it returns the named blocks that no copy has given.
-  Result<std::optional<std::vector<BlockRange>>> PollExtent(uint64_t check, uint64_t extent);
+  // Call it again until it returns the outcome.
+  Result<std::optional<AuditOutcome>> PollExtent(uint64_t check, uint64_t extent);
 
  private:
   struct Run;

@@ -22,7 +22,8 @@ struct FsckReport {
 
   Counts counts;  // as it has found them
   uint64_t problems = 0;
-  std::vector<std::string> lines;  // the first problems; names in them are any bytes
+  std::vector<std::string> lines;    // the first problems; names in them are any bytes
+  uint64_t partly_read_extents = 0;  // a disk has not answered for one of their copies
 };
 
 // By the number of each extent that the disks have read: the blocks that no copy has given.

@@ -56,11 +56,13 @@ void Fields(auto& io, Is<OperatorRequest> auto& v) {
 // An error of the call itself means that another member should be asked.
 struct OperatorAnswer {
   std::string output{};
-  std::string refusal{};  // not empty: the command fails with this
-  uint64_t pending = 0;   // not 0: ask this member again, with this number
+  std::string refusal{};    // not empty: the command fails with this
+  uint64_t pending = 0;     // not 0: ask this member again, with this number
+  bool incomplete = false;  // the refusal is only that a check could not read everything
 };
 void Fields(auto& io, Is<OperatorAnswer> auto& v) {
   io(v.output, v.refusal, v.pending);
+  io.Tail(v.incomplete, v.incomplete);
   io.SkipRest();
 }
 

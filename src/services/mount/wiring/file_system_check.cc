@@ -21,14 +21,14 @@ constexpr size_t kRememberedWholeExtents = 1 << 16;
 constexpr env::Duration kCatchUpTimeout = env::seconds(30), kLongestRest = env::seconds(1);
 
 // Those of the extents that the disks have read by now. It runs on the loop of `files`.
-Result<LostBlocks> PollExtents(objects::Node& node, uint64_t check,
-                               const std::vector<uint64_t>& extents) {
+Result<objects::AuditOutcomes> PollExtents(objects::Node& node, uint64_t check,
+                                           const std::vector<uint64_t>& extents) {
   if (node.checks() == nullptr) return FilesDoNotServe();
-  LostBlocks read;
+  objects::AuditOutcomes read;
   for (const uint64_t extent : extents) {
-    auto lost = node.checks()->PollExtent(check, extent);
-    if (!lost.ok()) return lost.status();
-    if (*lost) read[extent] = std::move(**lost);
+    auto outcome = node.checks()->PollExtent(check, extent);
+    if (!outcome.ok()) return outcome.status();
+    if (*outcome) read[extent] = std::move(**outcome);
   }
   return read;
 }
@@ -40,6 +40,7 @@ class FileSystemCheck {
 
   env::Routine<Result<LostBlocks>> ReadDisks();
   env::Routine<Status> CheckRecords(Fsck& fsck);
+  uint64_t partly_read_extents() const { return partly_read_extents_; }
 
  private:
   env::Routine<Status> AskForSegments(Fsck& fsck);
@@ -62,6 +63,7 @@ class FileSystemCheck {
   member::StoreCopy& copy_;
   const FilesHandle files_;
   bool caught_up_ = false;
+  uint64_t partly_read_extents_ = 0;
 };
 
 env::Routine<Result<LostBlocks>> FileSystemCheck::ReadDisks() {
@@ -86,17 +88,18 @@ env::Routine<Result<LostBlocks>> FileSystemCheck::ReadDisks() {
       const Status fresh = co_await CatchUp();
       if (!fresh.ok()) co_return fresh;
       const auto count = static_cast<ptrdiff_t>(std::min(unread.size(), kExtentsAtOnce));
-      const auto polled = files_.ReadStore<LostBlocks>(
+      const auto polled = files_.ReadStore<objects::AuditOutcomes>(
           [&node = order_.node, check = order_.id,
            extents = std::vector<uint64_t>(unread.begin(), unread.begin() + count)](mvcc::Store&) {
             return PollExtents(node, check, extents);
           });
-      Result<LostBlocks> read = co_await polled;
-      if (!read.ok()) co_return read;
+      Result<objects::AuditOutcomes> read = co_await polled;
+      if (!read.ok()) co_return read.status();
       if (read->empty()) pause = kRoutinePollInterval;
-      for (auto& [extent, blocks] : *read) {
-        if (blocks.empty()) whole.push_back(extent);
-        lost[extent] = std::move(blocks);
+      for (auto& [extent, outcome] : *read) {
+        if (outcome.unanswered) ++partly_read_extents_;
+        if (outcome.lost.empty()) whole.push_back(extent);
+        lost[extent] = std::move(outcome.lost);
         std::erase(unread, extent);
       }
     }
@@ -157,7 +160,9 @@ env::Routine<Result<FsckReport>> CheckFileSystem(const CheckOrder& order, member
   Fsck fsck(copy.store(), *std::move(lost), Fsck::PartsFor(copy.store(), order.memory_bytes));
   const Status checked = co_await check.CheckRecords(fsck);
   if (!checked.ok()) co_return checked;
-  co_return fsck.report();
+  FsckReport report = fsck.report();
+  report.partly_read_extents = check.partly_read_extents();
+  co_return report;
 }
 
 }  // namespace cairn::mount

@@ -22,6 +22,8 @@ namespace {
 
 using FsVerb = OperatorRequest::Verb;
 
+constexpr int kIncompleteCheck = 3;  // the exit status, as of `cairn objects check`
+
 Result<uint64_t> ReadQuota(const std::string& text) {
   const std::optional<int64_t> bytes = config::ParseSize(text);
   if (bytes || text == "none") return static_cast<uint64_t>(bytes.value_or(0));
@@ -176,6 +178,7 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
   if (call.On("json") && answer->refusal.empty() && !answer->output.starts_with('{'))
     return frontend::Complain("this member is too old for --json; upgrade it", frontend::kFailed);
   const Result<int> status = client::Finish(answer->output);
+  if (answer->incomplete) return frontend::Complain(answer->refusal, kIncompleteCheck);
   return answer->refusal.empty() ? status : client::Failed({StatusCode::kAborted, answer->refusal});
 }
 
@@ -248,7 +251,8 @@ default store. See docs/operating/file-systems.md.)",
        {"rm", {{"force", "", "also while it is mounted"}}},
        client::ConnectionFlags()},
       "cairn fs create home --quota=100GiB",
-      "0 if it is done. 1 if not, or if `fsck` has found a problem. 2 if a flag is wrong."};
+      "0 if it is done. 1 if not, or if `fsck` has found a problem. 2 if a flag is wrong. "
+      "3 if `fsck` has found none, but could not read every copy."};
 }
 
 }  // namespace cairn::mount

@@ -65,9 +65,15 @@ OperatorAnswer VerdictOf(const FsckReport& report) {
   for (const std::string& line : report.lines) answer.output += monitor::Printable(line) + "\n";
   answer.output += "checked " + monitor::Counted(report.counts.inodes, "inode", "inodes") +
                    " with " + monitor::Size(report.counts.data_bytes()) + "\n";
-  if (report.problems == 0) return answer;
-  answer.refusal = "found " + monitor::Counted(report.problems, "problem", "problems") +
-                   "; if `cairn disk ls` shows a disk that is away, bring it back and check again";
+  if (report.problems == 0 && report.partly_read_extents == 0) return answer;
+  answer.incomplete = report.problems == 0;
+  answer.refusal = answer.incomplete
+                       ? "the check is incomplete: it could not read all copies of " +
+                             monitor::Counted(report.partly_read_extents, "extent", "extents")
+                       : "found " + monitor::Counted(report.problems, "problem", "problems");
+  answer.refusal +=
+      "; bring back the disks that `cairn disk ls` shows as away, or give them up with "
+      "`cairn disk rm`, and check again";
   return answer;
 }
 
