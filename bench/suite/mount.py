@@ -29,7 +29,7 @@ DEFAULTS = {"systems": f"{THEIRS},{OURS}", "keys": 3000, "large_mb": 1024.0, "ro
 MOST_FILES = 20_000
 FILES_IN_A_FOLDER = 25
 BLOCK = 1 << 20
-GOALS = [("untar", "rate", 5.0), ("synced-create", "rate", 2.0), ("stat", "rate", 5.0), ("find", "rate", 2.0),
+GOALS = [("untar", "rate", 4.0), ("synced-create", "rate", 2.0), ("stat", "rate", 5.0), ("find", "rate", 2.0),
          ("remove", "rate", 2.0), ("shared-folder", "rate", 3.0), ("hand-over", "rate", 1.5),
          ("write", "mb_per_s", 1.5), ("read", "mb_per_s", 1.2)]
 # Cairn's own figures: shape, figure, and the least and the greatest value.

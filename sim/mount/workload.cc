@@ -68,6 +68,7 @@ Settings SettingsOf(const RunOptions& options) {
   client.list_page = OneOf<uint32_t>(random, {2, 100});
   client.read_block_bytes = 100;
   client.read_ahead_blocks = 2;
+  // Mostly off, because only unsaved changes can be lost or come too late.
   client.sync_close = random.Chance(0.1);
 
   s.habits = {.files = random.Between(1, 4),

@@ -451,9 +451,20 @@ class TwoMounts(Case):
                 ours.close()
             self.assertEqual([wait.result() for wait in waits], [None, None])
 
+    def test_file_locks_hold_on_a_read_only_mount(self):
+        reader = self.cluster.mount("home", 2, "--read-only")
+        with open(self.a / "f", "w") as writing, open(reader / self.a.name / "f") as reading:
+            for lock in fcntl.lockf, fcntl.flock:
+                lock(reading, fcntl.LOCK_SH)
+                self.fails(errno.EAGAIN, lock, writing, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock(reading, fcntl.LOCK_UN)
+                lock(writing, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                self.fails(errno.EAGAIN, lock, reading, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        self.assertEqual(reader.unmount(), 0, reader.log_text())
+
     def test_umount_and_sigterm_save_the_changes(self):
         for name in ("umount", "sigterm"):
-            mount, data = self.cluster.mount("home"), os.urandom(3 << 20)
+            mount, data = self.cluster.mount("home", 0, "--sync-close=false"), os.urandom(3 << 20)
             (mount / self.a.name / name).write_bytes(data)
             if name == "umount":
                 mount.unmount()
@@ -529,6 +540,36 @@ class Faults(Case):
         self.member.start()
         self.assertEqual([patient.wait(PATIENCE_S), appender.wait(PATIENCE_S)], [0, 0])
         self.assertEqual(shell("stat -c %s patient appender", self.cluster.mount("home").path), "512\n512\n")
+
+    def saves_before_it_ends(self, change, wait):
+        """Both are lines of Python. The member pauses before them, and everything is killed afterwards."""
+        script = f"import os; file = os.open('f', os.O_CREAT | os.O_WRONLY); os.fsync(file); print(); input(); " \
+                 f"{change}; print(); {wait}"
+        program = self.enterContext(subprocess.Popen([sys.executable, "-uc", script], cwd=self.a.path,
+                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
+        self.addCleanup(program.kill)
+        program.stdout.readline()
+        self.member.pause()
+        program.stdin.write(b"\n")
+        program.stdout.readline()
+        wait_for(lambda: program.poll() is not None or "tries another gateway" in self.a.log_text(), "an outage")
+        self.assertIsNone(program.poll())
+        self.member.resume()
+        self.assertEqual(program.wait(PATIENCE_S), 0)
+        self.a.kill()
+        self.cluster.restart(self.member)
+        self.a.start()
+
+    def test_close_waits_until_the_file_and_earlier_changes_are_durable(self):
+        self.saves_before_it_ends("os.write(file, b'report'); os.mkdir('d')", "os.close(file); os._exit(0)")
+        self.assertEqual(shell("cat f; ls", self.a.path), "reportd\nf\n")
+
+    @needs_linux(6, 18)
+    def test_plain_sync_waits(self):
+        if "plain `sync` will not wait" in self.a.log_text():
+            self.skipTest("it needs a loop device")
+        self.saves_before_it_ends("os.close(file); os.mkdir('d')", "os.sync()")
+        self.assertEqual(shell("ls", self.a.path), "d\nf\n")
 
     def test_killing_everything_loses_no_synced_file(self):
         (self.a / "files").mkdir()
@@ -728,7 +769,12 @@ class Secure(Case):
             login = f"user=ann,password-file={cluster.folder}/password"
             by_password = cluster.mount("home", 0, *nameless, "-o", login)
             self.assertEqual((by_password / "f").read_text(), "hello")
-            self.fails(errno.EROFS, os.mkdir, cluster.mount("docs", 0, *by_name) / "new")
+            readable = cluster.mount("docs", 0, *by_name)
+            self.fails(errno.EROFS, os.mkdir, readable / "new")
+            with open(cluster.mount("docs", 0, *cluster.etcdctl_flags) / "f", "w") as writing, \
+                    open(readable / "f") as reading:
+                fcntl.lockf(reading, fcntl.LOCK_SH)
+                self.fails(errno.EAGAIN, fcntl.lockf, writing, fcntl.LOCK_EX | fcntl.LOCK_NB)
             place = [cluster.folder / "certificates", f"--endpoints={cluster.endpoints()}"]
             self.assertIn("/cairn/fs/secret", self.refused("secret", *place, *by_name))
             self.assertIn("--user", self.refused("home", *place, *nameless))

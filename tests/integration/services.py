@@ -144,7 +144,7 @@ def volume(cluster, stack):
 def file_system(cluster, _):
     cluster.ensure_created("fs", "home")
     # Each mount has a folder of its own, so both hold closed files at once that only the later fsync makes durable.
-    folders = [cluster.mount("home", at) / str(at) for at in range(2)]
+    folders = [cluster.mount("home", at, "--sync-close=false") / str(at) for at in range(2)]
     for folder in folders:
         folder.mkdir()
 

@@ -69,9 +69,14 @@ Collector::Pass Collector::AwaitFill(Job&) {
 
 Collector::Pass Collector::Upgrade(Job& job) {
   if (!parts_.Allows(version::kUpgradedFileSystems)) co_return OkStatus();
-  const cmd::Upgrade upgrade{.merges = parts_.Allows(kMergeVersion)};
+  const cmd::Upgrade upgrade{.merges = parts_.Allows(kMergeVersion),
+                             .locking_readers = parts_.Allows(kLockingReadersVersion)};
   const Head& head = parts_.machine.head();
-  for (; head.counted != UINT64_MAX || (upgrade.merges && !head.merges); job.Advance()) {
+  const auto is_done = [&] {
+    return head.counted == UINT64_MAX && (head.merges || !upgrade.merges) &&
+           (head.locking_readers || !upgrade.locking_readers);
+  };
+  for (; !is_done(); job.Advance()) {
     const Status counted = co_await parts_.Propose(upgrade);
     if (!counted.ok()) co_return counted;
   }

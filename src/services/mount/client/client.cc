@@ -55,6 +55,7 @@ void Client::Stop(env::Duration timeout, Done stopped) {
 
 void Client::StopWaiting() { parts_->FinishStop(); }
 bool Client::read_only() const { return parts_->link.read_only(); }
+bool Client::frozen() const { return parts_->context.snapshot_inodes.mounted() != 0; }
 Ino Client::root() const { return parts_->link.root(); }
 const ClientStats& Client::stats() const { return parts_->context.stats; }
 SessionId Client::session() const { return parts_->link.session(); }

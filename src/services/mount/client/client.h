@@ -73,6 +73,8 @@ class Client {
 
   // After Start. Changes then get EROFS.
   bool read_only() const;
+  // After Start. It has mounted a snapshot, so nobody can change its files.
+  bool frozen() const;
   // After Start. The folder that is mounted.
   Ino root() const;
   const ClientStats& stats() const;
@@ -139,8 +141,10 @@ class Client {
   void Seek(Request request, HandleId handle, uint64_t offset, bool hole);  // ReplyOffset
   // FSYNC and FSYNCDIR.
   void Sync(Request request, HandleId handle);
+  // SYNCFS.
+  void SyncAll(Request request);
   // Each `close`. It drops the owner's `fcntl` locks, so do not set FOPEN_NOFLUSH. A dying
-  // process sends it too, so it waits for that only briefly.
+  // process sends it too, so it waits for that only briefly. See also ClientOptions::sync_close.
   void Flush(Request request, HandleId handle, uint64_t lock_owner);
   // RELEASE and RELEASEDIR. It drops the file locks that were set through the handle.
   void Release(Request request, HandleId handle);

@@ -38,7 +38,7 @@ struct ScriptedGateway final : wire::Channel::Handler {
     if (hello.version > version) return Send(wire::Farewell{wire::Farewell::Cause::kVersion});
     if (hello.password != password) return Send(wire::Farewell{wire::Farewell::Cause::kDenied});
     if (hello.session == SessionId()) ++session.value, applied = 0;
-    Send(wire::Welcome{{life, 1}, session, applied, 10'000, false, "", root});
+    Send(wire::Welcome{{life, 1}, session, applied, 10'000, hello.read_only, "", root});
   }
   void Answer(const wire::KeepAlive& ask) {
     Send(wire::Alive{
@@ -222,6 +222,12 @@ class Mount : public testing::Test {
   int Sync() {
     return Do([&] { client_->Sync(kRequest, handle()); });
   }
+  int Close(HandleId file) {
+    return Do([&] { client_->Flush(kRequest, file, 0); });
+  }
+  int Confirm(uint64_t number) {
+    return Do([&] { gateway_->Send(wire::Confirmed{gateway_->applied = number}); });
+  }
   std::vector<std::string> ListFrom(uint64_t offset, size_t most) {
     EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), offset, most, false); }), 0);
     return kernel_.names;
@@ -315,10 +321,74 @@ TEST_F(Mount, ALossFailsTheSyncOfOtherFilesAndTheStop) {
   EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
 }
 
-TEST_F(Mount, ChangesAndCloseWaitOnceTheLinkIsDown) {
+TEST_F(Mount, CloseOfAChangedFileWaitsForAllChanges) {
+  OpenShortFile(kOpenReadOnly);
+  const HandleId read = handle();
+  gateway_->confirms = false;
+  ASSERT_EQ(Create("new"), 0);
+  ASSERT_EQ(Write(0), 0);
+  ASSERT_EQ(Do([&] { client_->Make(kRequest, kRootIno, "folder", {040755}); }), 0);
+  EXPECT_EQ(Close(read), 0);
+  EXPECT_EQ(Close(handle()), kWaits);
+  EXPECT_EQ(Do([&] { client_->Interrupt(kRequest); }, seconds(5)), kWaits);
+  EXPECT_EQ(Confirm(2), kWaits);
+  EXPECT_EQ(Confirm(3), 0);
+
+  // As for `fchmod`, the kernel names no handle.
+  ASSERT_EQ(Do([&] { client_->Open(kRequest, Ino(kFirstFile), kOpenReadWrite); }), 0);
+  ASSERT_EQ(Do([&] { client_->SetAttributes(kRequest, {Ino(kFirstFile), 0600}, {}); }), 0);
+  EXPECT_EQ(Close(handle()), kWaits);
+  EXPECT_EQ(Do([&] { client_->Interrupt(kRequest, /*fatal=*/true); }), EINTR);
+}
+
+TEST_F(Mount, CloseAndSyncfsReportAnEarlierLossButLeaveItToFsync) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->confirms = false;
+  ASSERT_EQ(Do([&] { client_->Make(kRequest, kRootIno, "folder", {040755}); }), 0);
+  EXPECT_EQ(Do([&] { client_->SyncAll(kRequest); }), kWaits);
+  EndSession(wire::Farewell::Cause::kSessionEnded);
+  EXPECT_EQ(kernel_.error, EIO);
+  gateway_->confirms = true;
+  ASSERT_EQ(Create("first"), 0);
+  EXPECT_EQ(Close(handle()), EIO);
+  EXPECT_EQ(Close(handle()), EIO) << "a shell ignores the first";
+  ASSERT_EQ(Create("second"), 0);
+  EXPECT_EQ(Close(handle()), 0);
+  EXPECT_EQ(Do([&] { client_->SyncAll(kRequest); }), EIO);
+  EXPECT_EQ(Sync(), EIO);
+  EXPECT_EQ(Do([&] { client_->SyncAll(kRequest); }), 0);
+}
+
+TEST_F(Mount, TheTimerOfAClosedFileDoesNotSplitTheNext) {
+  options_.journal_delay = milliseconds(200);
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Create("first"), 0);
+  ASSERT_EQ(Close(handle()), 0);
+  world_.RunFor(milliseconds(100));
+  ASSERT_EQ(Create("second"), 0);
+  world_.RunFor(milliseconds(150));
+  EXPECT_EQ(gateway_->applied, 1u);
+  world_.RunFor(milliseconds(150));
+  EXPECT_EQ(gateway_->applied, 2u);
+}
+
+TEST_F(Mount, AReadOnlyMountGivesNoFileLockThatTheClusterCannotRecord) {
+  options_.read_only = true;
+  ASSERT_TRUE(Start().ok());
+  ASSERT_EQ(Do([&] { client_->Open(kRequest, Ino(kFirstFile), kOpenReadOnly); }), 0);
+  const auto lock = [&] { client_->SetFileLock(kRequest, handle(), {}, Client::Locking::kTry); };
+  EXPECT_EQ(Do(lock), ENOLCK);
+  gateway_->full_subtrees = {wire::kSeventhFormatMark};
+  world_.RunFor(seconds(3));
+  EXPECT_EQ(Do(lock), 0);
+}
+
+TEST_F(Mount, ChangesAndEvenAScratchCloseWaitOnceTheLinkIsDown) {
+  options_.sync_close = false;
   ASSERT_TRUE(Start().ok());
   gateway_->confirms = false;
   ASSERT_EQ(Create("new"), 0);
+  EXPECT_EQ(Close(handle()), 0);
   gateway_->refusal.emplace();
   EndSession(wire::Farewell::Cause::kElsewhere);
   EXPECT_EQ(Do([&] { client_->Lookup(kRequest, kRootIno, "new"); }), 0) << "the lease lasts";

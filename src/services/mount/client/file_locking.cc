@@ -82,7 +82,7 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
     if (how == Client::Locking::kUnlock && !has_locks) return 0;
     // Nobody gets an exclusive lock there, so shared ones need no record.
     if (IsInSnapshot(ino)) return wanted.exclusive ? ENOLCK : 0;
-    if (link_.read_only()) return ENOLCK;
+    if (link_.read_only() && !wire::HasSeventhFormat(link_.space())) return RefuseReader();
     if (how == Client::Locking::kWait) call.signal = Call::Signal::kEndsWait;
     if (!journal_.IsSettled(call, birth)) return kLacking;
     const FileLocks* locks = cache_.GetFileLocks(call, ino, mode);
@@ -106,6 +106,16 @@ void FileLocking::Set(Request request, HandleId handle, const FileLock& lock, Cl
     mode = LockMode::kShared;
     return call.Await(blocked_[ino]);
   });
+}
+
+// A file lock that only this machine knew would let a reader see half of another machine's change.
+int FileLocking::RefuseReader() {
+  if (!std::exchange(refused_reader_, true)) {
+    log::Error(
+        "file locks get ENOLCK, because a read-only mount needs format version 7 for them; upgrade "
+        "all members, or mount a snapshot");
+  }
+  return ENOLCK;
 }
 
 // The kernel derives the position after an append from its own size, and does not ask first. The

@@ -58,6 +58,7 @@ class FileLocking {
   bool FindLiveConflict(Call& call, const FileLocks& locks, const FileLock& lock,
                         const FileLock** conflict);
   int Change(Call& call, Ino ino, const FileLock& lock, bool unlock, HandleId handle);
+  int RefuseReader();
   int RefreshSize(Call& call, Ino ino, CacheGate::Passage& passage);
   void Drop(Owner owner, CallId waiter);
   void WakeBlocked(Ino ino);
@@ -74,6 +75,7 @@ class FileLocking {
   absl::btree_map<Owner, Setter> owners_;  // those with locks
   absl::btree_map<Ino, Waiters> blocked_;
   std::map<SessionId, Probe> probes_;
+  bool refused_reader_ = false;  // that is logged once
 };
 
 }  // namespace cairn::mount

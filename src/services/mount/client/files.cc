@@ -16,6 +16,7 @@ bool MayRead(int flags) { return (flags & kOpenAccess) != kOpenWriteOnly; }
 // The kernel's offset for an append is stale, and it would split a cached write at the pages.
 Opened OpenedAs(ClientParts& p, HandleId handle, int flags, bool keep_cache) {
   const bool direct_io = MayWrite(flags) && (flags & kOpenAppend) != 0;
+  p.handles.Find(handle)->writable = MayWrite(flags);
   p.handles.Find(handle)->direct_io = direct_io;
   if (MayRead(flags) && MayWrite(flags) && !direct_io)
     p.gate.OnOpenedForMapping(p.handles.Find(handle)->ino);
@@ -147,6 +148,13 @@ int PassWrite(ClientParts& p, Call& call, const Handle& file, uint64_t end, Writ
                                                     : p.gate.PassSizeOrTimeOut(call, file.ino, end);
   if (error == 0) p.gate.OnWriteAnswered(file.ino);
   return error;
+}
+
+// The kernel names no handle for `fchmod`, and just any writable one for the pages of a mapping.
+bool IsChanged(const ClientParts& p, const Handle& file) {
+  if (file.last_item != 0) return true;
+  const CachedLock* lock = file.writable ? p.locks.Find({file.ino}) : nullptr;
+  return lock != nullptr && lock->last_item > p.journal.settled();
 }
 
 }  // namespace
@@ -300,8 +308,7 @@ void Client::Seek(Request request, HandleId handle, uint64_t offset, bool hole) 
 }
 
 void Client::Sync(Request request, HandleId handle) {
-  const Journal& journal = parts_->journal;
-  const uint64_t number = journal.last() > journal.settled() ? journal.last() : 0;
+  const uint64_t number = parts_->journal.last_unsettled();
   parts_->calls.Start(request, [&p = *parts_, handle, number](Call& call) {
     const int error = p.AwaitDurable(call, number);
     if (error == kLacking) return kLacking;
@@ -311,11 +318,27 @@ void Client::Sync(Request request, HandleId handle) {
   });
 }
 
+void Client::SyncAll(Request request) {
+  const uint64_t number = parts_->journal.last_unsettled();
+  parts_->calls.Start(request, [&p = *parts_, number](Call& call) {
+    // Plain `sync` has no result. So it must not end early, nor take a loss away from `fsync`.
+    call.signal = Call::Signal::kOnlyFatal;
+    if (const int error = p.AwaitDurable(call, number)) return error;
+    return p.handles.HasUnreportedLoss() ? EIO : 0;
+  });
+}
+
 void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
-  auto body = [&p = *parts_, handle, lock_owner, syncs = parts_->context.options.sync_close,
+  const Handle* closed = parts_->handles.Find(handle);
+  const bool vouches =
+      parts_->context.options.sync_close && closed != nullptr && IsChanged(*parts_, *closed);
+  auto body = [&p = *parts_, handle, lock_owner, vouches, was_away = false,
+               number = parts_->journal.last_unsettled(),
                deadline = std::optional<env::Time>()](Call& call) mutable {
-    const Handle* file = p.handles.Find(handle);
+    Handle* file = p.handles.Find(handle);
     if (file == nullptr) return EBADF;
+    // Nobody can repeat a `close`, so programs take its EINTR for a success.
+    if (vouches) call.signal = Call::Signal::kOnlyFatal;
     if (!deadline && p.file_locking.HasLocks(file->ino, lock_owner)) {
       const env::Duration timeout = 2 * p.context.options.silence;
       deadline = p.context.executor.Now() + timeout;
@@ -327,9 +350,14 @@ void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
         p.file_locking.HasLocks(file->ino, lock_owner)) {
       return kLacking;
     }
-    // A program that ends during an outage would never hear of a loss.
-    syncs = syncs || !p.link.linked();
-    if (syncs && !p.journal.IsSettled(call, file->last_item)) return kLacking;
+    if (vouches) {
+      const int error = p.AwaitDurable(call, number);
+      if (error == kLacking) return kLacking;
+      if (p.handles.FailsClose(*file) || error != 0) return EIO;
+    }
+    // Even with scratch data, a program that ends during an outage should hear of a loss.
+    was_away = was_away || !p.link.linked();
+    if (was_away && !p.journal.IsSettled(call, file->last_item)) return kLacking;
     return p.handles.FindSound(handle) == nullptr ? EIO : 0;
   };
   parts_->calls.Start(request, std::move(body));

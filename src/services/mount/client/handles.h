@@ -17,6 +17,7 @@ namespace cairn::mount {
 struct Handle {
   Ino ino{};
   uint64_t last_item = 0;  // of the changes through it
+  bool writable = false;
   bool direct_io = false;
   bool lost_file_lock = false;
   bool saw_loss = false;         // of any change, while it was open
@@ -65,16 +66,25 @@ class Handles {
   void OnLoss(const std::set<Ino>& inodes) {
     for (auto& [id, handle] : handles_) handle.saw_loss = true;
     lost_inodes_.insert(inodes.begin(), inodes.end());
-    loss_unreported_ = true;
+    loss_unreported_ = loss_before_close_ = true;
   }
   // Whether the inode has lost a change since this was last asked.
   bool TakeLoss(Ino ino) { return lost_inodes_.erase(ino) > 0; }
   // Whether this `fsync` fails.
   bool TakeLoss(Handle& handle) {
+    loss_before_close_ = false;
     const bool first = std::exchange(loss_unreported_, false);
     const bool seen = std::exchange(handle.saw_loss, false);
     return TakeLoss(handle.ino) || ((first || seen) && !MUTATION("mount-loss-only-of-own-file"));
   }
+  // Whether this `close` of a changed file fails. Many callers ignore the result, as a shell does after
+  // `dup2`. So the handle's next `close` fails too, and `fsync` still has all its losses to report.
+  bool FailsClose(Handle& handle) {
+    if (std::exchange(loss_before_close_, false)) handle.saw_loss = true;
+    return handle.saw_loss;
+  }
+  // Whether no `fsync` has failed since the last loss.
+  bool HasUnreportedLoss() const { return loss_unreported_; }
 
  private:
   const Journal& journal_;
@@ -83,6 +93,7 @@ class Handles {
   size_t lost_file_locks_ = 0;  // handles
   absl::flat_hash_set<Ino> lost_inodes_;
   bool loss_unreported_ = false;
+  bool loss_before_close_ = false;  // no `close` has reported it either
 };
 
 }  // namespace cairn::mount

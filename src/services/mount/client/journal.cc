@@ -66,6 +66,7 @@ bool Journal::Merge(Item& item, const SharedBytes& data) {
 }
 
 uint64_t Journal::Add(Item item, SharedBytes data, Inodes changed) {
+  if (unsent_bytes_ == 0) due_ = context_.executor.Now() + context_.options.journal_delay;
   if (!Merge(item, data)) {
     ++context_.stats.items;
     entries_.emplace_back().changed = std::move(changed);
@@ -83,13 +84,19 @@ uint64_t Journal::Add(Item item, SharedBytes data, Inodes changed) {
 
   if (unsent_bytes_ >= kMaxWriteBytes) {
     SendSoon();
-  } else if (!std::exchange(timer_set_, true)) {
-    context_.After(context_.options.journal_delay, [this] {
-      timer_set_ = false;
-      SendSoon();
-    });
+  } else if (!timer_set_) {
+    SendWhenDue();
   }
   return last();
+}
+
+// The items for which the timer was set may have left with a `close`. If it sent the next file's first
+// items early, that file would take two commits.
+void Journal::SendWhenDue() {
+  const env::Duration rest = due_ - context_.executor.Now();
+  timer_set_ = rest > env::Duration(0);
+  if (!timer_set_) return SendSoon();
+  context_.After(rest, [this] { SendWhenDue(); });
 }
 
 void Journal::SendSoon() {

@@ -30,6 +30,8 @@ class Journal {
   uint64_t last() const { return settled_ + entries_.size(); }
   // The items up to this one are durable, or lost.
   uint64_t settled() const { return settled_; }
+  // The last item, or 0 if all are settled.
+  uint64_t last_unsettled() const { return entries_.empty() ? 0 : last(); }
   bool WasLost(uint64_t number) const;
   // The inodes that unconfirmed items change.
   std::set<Ino> Unconfirmed() const;
@@ -59,6 +61,7 @@ class Journal {
   };
 
   bool Merge(Item& item, const SharedBytes& data);
+  void SendWhenDue();
   void Settle(uint64_t number);
 
   Context& context_;
@@ -72,6 +75,7 @@ class Journal {
   size_t bytes_ = 0;
   size_t unsent_bytes_ = 0;
   std::optional<item::Write> open_write_;  // the last item, if no link has carried it yet
+  env::Time due_;                          // for the oldest unsent item
   bool timer_set_ = false;
 
   Waiters awaiting_link_;

@@ -84,9 +84,13 @@ void RemoveName(ClientParts& p, Request request, item::Unlink unlink) {
       return kLacking;
     if (IsSnapshotsFolder(p, unlink.parent, unlink.name, entry)) return EROFS;
     // Its owner could make a plain folder without a quota in its place.
-    if (entry && p.cache.InodeOf(entry->ino).subtree == entry->ino && !IsOperator(p, call))
-      return EPERM;
-    if (const int error = p.Change(call, unlink, ClientParts::Adds::kNothing)) return error;
+    const bool subtree = entry && p.cache.InodeOf(entry->ino).subtree == entry->ino;
+    if (subtree && !IsOperator(p, call)) return EPERM;
+    constexpr auto kAdds = ClientParts::Adds::kNothing;
+    if (const int error = subtree && wire::HasSeventhFormat(p.link.space())
+                              ? p.Change(call, item::RemoveSubtree{unlink}, kAdds)
+                              : p.Change(call, unlink, kAdds))
+      return error;
     p.gate.OnUnlinked(unlink.parent, unlink.name);
     return after.Begin(p, call, p.gate.IsContended(unlink.parent), {entry->ino});
   });

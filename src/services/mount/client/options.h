@@ -34,8 +34,8 @@ struct ClientOptions {
   std::string host{};                           // how `cairn fs status` names this mount
   uint32_t operator_uid = 0;                    // may remove subtrees, as root may
   bool read_only = false;
-  bool sync_close = false;  // `close` waits for the handle's writes
-  bool dirsync = false;     // all changes but writes and file locks are durable before their reply
+  bool sync_close = true;  // `close` of a changed file waits until the whole journal is durable
+  bool dirsync = false;    // all changes but writes and file locks are durable before their reply
   // They outlive the client, and take the reads and writes of at least `side_bytes` in turn.
   std::vector<SideLoop*> side_loops{};
   size_t side_bytes = 64 << 10;

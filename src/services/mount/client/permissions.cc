@@ -68,7 +68,7 @@ int Permissions::CheckNames(Call& call, const decltype(Item::change)& change) {
       if (error == kLacking || (error != 0 && !May(call, item.ino, kMayRead | kMayWrite)))
         return error;
       return Check(call, item.parent, kMayWrite | kMaySearch);
-    } else if constexpr (std::is_same_v<T, item::Unlink>) {
+    } else if constexpr (std::is_base_of_v<item::Unlink, T>) {
       return CheckRemoval(call, item.parent, item.name);
     } else if constexpr (std::is_same_v<T, item::Rename>) {
       const int error = CheckRemoval(call, item.from_parent, item.from_name);

@@ -21,7 +21,7 @@ struct MountArguments {
   client::Options cluster;
   bool foreground = false;
   bool read_only = false;
-  bool sync_close = false;
+  bool sync_close = true;
   bool dirsync = false;
   bool no_export = false;
   std::optional<uint32_t> threads;          // not set: by the cores

@@ -19,19 +19,19 @@ TEST(MountArguments, TakesOptionsAsFstabHasThem) {
   for (const char* endpoints : {"endpoints=a:1,https://b:2", "endpoints=\"a:1,https://b:2\""}) {
     const auto read = Read({"home", "/mnt", "-o",
                             std::string("defaults,_netdev,x-systemd.automount,") + endpoints +
-                                ",noexec,user,user=ann:a=b,ro,sync-close,nofail"});
+                                ",noexec,user,user=ann:a=b,ro,sync-close=false,nofail"});
     ASSERT_TRUE(read.ok()) << read.status();
     EXPECT_THAT(TextsOf(read->cluster.endpoints), ElementsAre("http://a:1", "https://b:2"));
     EXPECT_THAT(read->kernel_options, ElementsAre("noexec"));
     EXPECT_EQ(read->cluster.password, "a=b");
-    EXPECT_TRUE(read->read_only && read->sync_close && !read->foreground);
+    EXPECT_TRUE(read->read_only && !read->sync_close && !read->foreground);
   }
 }
 
 TEST(MountArguments, TheLastSettingCounts) {
   const auto read = Read({"-f", "-oro", "home", "--options=rw", "/mnt"});
   ASSERT_TRUE(read.ok()) << read.status();
-  EXPECT_TRUE(read->foreground && !read->read_only);
+  EXPECT_TRUE(read->foreground && !read->read_only && read->sync_close);
   EXPECT_EQ(read->name + read->folder, "home/mnt");
 }
 

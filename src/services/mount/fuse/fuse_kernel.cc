@@ -16,8 +16,10 @@
 #include <fstream>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/services/mount/fuse/signals.h"
+#include "src/services/mount/fuse/sync_bell.h"
 
 namespace cairn::mount {
 namespace {
@@ -37,6 +39,12 @@ constexpr uint32_t kTmpfileRequest = 51;
 constexpr uint32_t kHandleKillprivV2 = 1 << 28;
 constexpr uint32_t kLongSetXattr = 1 << 29, kAclKillsSetgid = 1;
 constexpr int32_t kPruneNotice = 9;
+constexpr uint32_t kHasSyncfs = 1 << (44 - 32);  // in flags2; Linux 7.4 offers it to root
+
+// That of Linux 6.18, which sends SYNCFS to a SyncBell.
+constexpr uint32_t kBellFuseMinor = 45;
+// The kernel's numbers of requests are even. This bit tells the bell's from those of the mount.
+constexpr uint64_t kFromBell = 1;
 
 // That of Linux 5.10. Older kernels may apply attributes that a drop has overtaken, which opens the gate.
 constexpr uint32_t kOldestFuseMinor = 32;
@@ -46,6 +54,11 @@ bool TellKernel(int fd, uint64_t request, int32_t code, auto body) {
   fuse_out_header head{sizeof head + sizeof body, code, request};
   const std::array<iovec, 2> parts = {{{&head, sizeof head}, {&body, sizeof body}}};
   return ::writev(fd, parts.data(), parts.size()) > 0;
+}
+
+bool ReplyWithoutBody(int fd, uint64_t request, int error) {
+  const fuse_out_header head{sizeof head, -error, request};
+  return ::write(fd, &head, sizeof head) > 0;
 }
 
 // False: the kernel is older than Linux 6.18.
@@ -139,10 +152,10 @@ Status FuseKernel::Mount(Client& client, const std::string& path,
   }
   device_ = CairnMountAt(path);
   if (!device_) return {StatusCode::kAborted, Quoted(path) + " was unmounted at once"};
-  if (!guard_.emplace(path, *device_).runs())
+  if (Status s = AwaitInitialization(); !s.ok()) return s;
+  if (!guard_.emplace(path, *device_, ListenForSync().get()).runs())
     return {StatusCode::kResourceExhausted, "cannot start a process; see `ulimit -u`"};
   const int fd = libfuse_.session_fd(session_);
-  if (Status s = AwaitInitialization(); !s.ok()) return s;
   ::fcntl(fd, F_SETFL, O_NONBLOCK);
   watch_.emplace(loop_, fd, EPOLLIN, [this] { ReadRequests(); });
   return OkStatus();
@@ -163,6 +176,42 @@ Status FuseKernel::AwaitInitialization() {
   return OkStatus();
 }
 
+env::posix::Descriptor FuseKernel::ListenForSync() {
+  if (!needs_bell_) return {};
+  Result<SyncBell> bell = OpenSyncBell();
+  if (!bell.ok()) {
+    log::Warn("plain `sync` will not wait for this mount; use `sync DIR`",
+              {{"reason", bell.status()}});
+    return {};
+  }
+  bell_ = std::move(bell->connection);
+  bell_watch_.emplace(loop_, bell_.get(), EPOLLIN, [this] { ReadBell(); });
+  return std::move(bell->file_system);
+}
+
+void FuseKernel::ReadBell() {
+  if (::read(bell_.get(), buffer_.data(), kRequestBytes) <= 0) {
+    if (errno != EAGAIN && errno != EINTR && errno != ENOENT) bell_watch_.reset();
+  } else if (header_->opcode == FUSE_INIT) {
+    fuse_init_out reply = {};
+    reply.major = 7;
+    reply.minor = kOldestFuseMinor;
+    TellKernel(bell_.get(), header_->unique, 0, reply);
+  } else if (header_->opcode == FUSE_SYNCFS) {
+    SyncAll(Request(header_->unique | kFromBell));
+  } else if (header_->opcode == FUSE_INTERRUPT) {
+    OnInterrupt(Request(arguments<fuse_interrupt_in>().unique | kFromBell));
+  } else {
+    ReplyWithoutBody(bell_.get(), header_->unique, ENOSYS);
+  }
+}
+
+void FuseKernel::SyncAll(Request request) {
+  unanswered_[request] = {.opcode = FUSE_SYNCFS,
+                          .caller = {header_->uid, header_->gid, header_->pid}};
+  client_->SyncAll(request);
+}
+
 void FuseKernel::Unmount() {
   if (session_ == nullptr) return;
   closing_ = true;
@@ -172,6 +221,8 @@ void FuseKernel::Unmount() {
   while (!unanswered_.empty()) Reply(unanswered_.begin()->first, ENOTCONN);
   signal_timer_.Cancel();
   watch_.reset();
+  bell_watch_.reset();
+  bell_.Close();
   // After `umount --lazy`, the folder may have another mount by now.
   if (device_ && CairnMountAt(path_) == device_) libfuse_.session_unmount(session_);
   libfuse_.session_destroy(std::exchange(session_, nullptr));
@@ -199,6 +250,7 @@ void FuseKernel::Process(size_t bytes) {
   // libfuse would hold a lock of the request, so the client could not reply.
   if (header_->opcode == FUSE_INTERRUPT)
     return OnInterrupt(Request(arguments<fuse_interrupt_in>().unique));
+  if (header_->opcode == FUSE_SYNCFS) return SyncAll(Request(header_->unique));
   if (header_->opcode == FUSE_SETXATTR && long_setxattr_) bytes = ShortenSetXattr(bytes);
   // It is a CREATE of the name "/".
   if (header_->opcode == kTmpfileRequest) header_->opcode = FUSE_CREATE;
@@ -225,17 +277,21 @@ size_t FuseKernel::ShortenSetXattr(size_t bytes) {
 void FuseKernel::Initialize() {
   auto& offer = *reinterpret_cast<fuse_init_in*>(header_ + 1);
   long_setxattr_ = (offer.flags & kLongSetXattr) != 0;
-  // A read-only session cannot record file locks, so the kernel keeps them for this machine alone.
+  const bool syncfs = (offer.flags & FUSE_INIT_EXT) != 0 && (offer.flags2 & kHasSyncfs) != 0;
+  needs_bell_ =
+      !syncfs && offer.minor >= kBellFuseMinor && !client_->read_only() && ::geteuid() == 0;
+  // A snapshot has no writer to exclude, so the kernel keeps its file locks for this machine alone.
   offer.flags &= FUSE_ASYNC_READ | FUSE_ASYNC_DIO | FUSE_ATOMIC_O_TRUNC | FUSE_AUTO_INVAL_DATA |
                  FUSE_BIG_WRITES | FUSE_CACHE_SYMLINKS | FUSE_DONT_MASK | FUSE_DO_READDIRPLUS |
                  FUSE_READDIRPLUS_AUTO | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL |
                  (exports_ ? FUSE_EXPORT_SUPPORT : 0) | kHandleKillprivV2 |
-                 (client_->read_only() ? 0 : FUSE_FLOCK_LOCKS | FUSE_POSIX_LOCKS);
+                 (client_->frozen() ? 0 : FUSE_FLOCK_LOCKS | FUSE_POSIX_LOCKS);
   fuse_init_out reply = {};
   reply.major = 7;
   reply.minor = 33;
   reply.max_readahead = offer.max_readahead;
-  reply.flags = offer.flags | (long_setxattr_ ? kLongSetXattr : 0);
+  reply.flags = offer.flags | (long_setxattr_ ? kLongSetXattr : 0) | (syncfs ? FUSE_INIT_EXT : 0);
+  reply.flags2 = syncfs ? kHasSyncfs : 0;
   reply.max_background = wire::kMaxOpenReads;
   reply.congestion_threshold = wire::kMaxOpenReads * 3 / 4;
   reply.max_write = kMaxWriteBytes;
@@ -301,7 +357,13 @@ FuseKernel::Unanswered FuseKernel::Take(Request request) {
 }
 
 void FuseKernel::Reply(Request request, int error) {
-  libfuse_.reply_err(Take(request).request, error);
+  const Unanswered call = Take(request);
+  if (call.opcode != FUSE_SYNCFS) {
+    libfuse_.reply_err(call.request, error);
+    return;
+  }
+  const int fd = (request.value & kFromBell) != 0 ? bell_.get() : libfuse_.session_fd(session_);
+  ReplyWithoutBody(fd, request.value & ~kFromBell, error);
 }
 
 void FuseKernel::ReplyAttributes(Request request, const Attributes& attributes) {

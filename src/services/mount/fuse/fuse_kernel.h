@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "src/env/posix/descriptor.h"
 #include "src/env/posix/fd_watch.h"
 #include "src/env/timer.h"
 #include "src/services/mount/client/client.h"
@@ -84,7 +85,7 @@ class FuseKernel final : public Kernel {
 
  private:
   struct Unanswered {
-    fuse_req_t request = nullptr;
+    fuse_req_t request = nullptr;  // null for SYNCFS, which bypasses libfuse
     size_t reply_bytes = 0;
     uint32_t opcode = 0;
     Credentials caller{};
@@ -95,6 +96,10 @@ class FuseKernel final : public Kernel {
   void Process(size_t bytes);
   Status AwaitInitialization();
   void Initialize();
+  // Returns SyncBell::file_system, if there is one.
+  env::posix::Descriptor ListenForSync();
+  void ReadBell();
+  void SyncAll(Request request);
   size_t ShortenSetXattr(size_t bytes);
   void OnInterrupt(Request request);
   void CheckSignals();
@@ -112,6 +117,7 @@ class FuseKernel final : public Kernel {
   bool exports_ = true;
   bool can_prune_ = false;
   bool long_setxattr_ = false;
+  bool needs_bell_ = false;
   std::optional<bool> in_group_;  // for the request that is being read
   env::Task unmounted_;
   std::string path_;
@@ -119,6 +125,8 @@ class FuseKernel final : public Kernel {
   fuse_session* session_ = nullptr;
   std::optional<ConnectionGuard> guard_;
   std::optional<env::posix::FdWatch> watch_;
+  env::posix::Descriptor bell_;  // SyncBell::connection
+  std::optional<env::posix::FdWatch> bell_watch_;
 
   std::vector<uint64_t> buffer_;  // of the request; words, for their alignment
   fuse_in_header* const header_;

@@ -269,7 +269,10 @@ docs/using/mount.md.)",
       {{"",
         {{"foreground|f", "", "do not return, and log to stderr"},
          {"read-only", "", "refuse all changes; also chosen if the user may only read"},
-         {"sync-close", "", "let `close` wait until the file's writes are durable"},
+         {"sync-close", "",
+          "let `close` of a changed file wait until all changes are durable; with "
+          "--sync-close=false, for scratch data, a crash can lose closed files",
+          "true"},
          {"dirsync", "",
           "let each change of names or attributes wait until it is durable, as an NFS export "
           "needs; "

@@ -67,14 +67,15 @@ void RenameGuard() {
   std::strncpy(program_invocation_name, kGuardName, words.size() - 1);
 }
 
-[[noreturn]] void GuardConnection(pid_t parent, const std::string& path, dev_t device) {
+[[noreturn]] void GuardConnection(pid_t parent, const std::string& path, dev_t device, int kept) {
   sigset_t signals;
   sigfillset(&signals);
   ::sigprocmask(SIG_SETMASK, &signals, nullptr);
   ::prctl(PR_SET_PDEATHSIG, SIGRTMIN);
   ::setsid();
-  if (::close_range(0, ~0U, 0) != 0) {
-    for (int fd = 0; fd < 1024; ++fd) ::close(fd);
+  const int first = ::dup2(kept, 0) == 0 ? 1 : 0;
+  if (::close_range(first, ~0U, 0) != 0) {
+    for (int fd = first; fd < 1024; ++fd) ::close(fd);
   }
   RenameGuard();
   // Opened now, because a later mount may get the same number.
@@ -134,9 +135,15 @@ Result<std::string> PrepareMountPoint(const std::string& folder) {
   return path;
 }
 
-ConnectionGuard::ConnectionGuard(const std::string& path, dev_t device) : pid_(::getpid()) {
-  const pid_t parent = std::exchange(pid_, ::fork());
-  if (pid_ == 0) GuardConnection(parent, path, device);
+ConnectionGuard::ConnectionGuard(const std::string& path, dev_t device, int kept) {
+  std::array<int, 2> ends = {};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return;
+  const env::posix::Descriptor closed(ends[0]);
+  const pid_t parent = ::getpid();
+  pid_ = ::fork();
+  if (pid_ == 0) GuardConnection(parent, path, device, kept);
+  ::close(ends[1]);
+  for (char none = 0; ::read(closed.get(), &none, 1) < 0 && errno == EINTR;) continue;
 }
 
 ConnectionGuard::~ConnectionGuard() {

@@ -25,7 +25,8 @@ std::optional<dev_t> CairnMountAt(const std::string& path);
 // The dead mount stays in place. Programs get ENOTCONN, and do not write to the folder below it.
 class ConnectionGuard {
  public:
-  ConnectionGuard(const std::string& path, dev_t device);
+  // The process keeps the descriptor `kept`, unless that is -1. On return, it has closed all others.
+  ConnectionGuard(const std::string& path, dev_t device, int kept);
   ConnectionGuard(const ConnectionGuard&) = delete;
   ConnectionGuard& operator=(const ConnectionGuard&) = delete;
   ~ConnectionGuard();
@@ -34,7 +35,7 @@ class ConnectionGuard {
   bool runs() const { return pid_ > 0; }
 
  private:
-  pid_t pid_;
+  pid_t pid_ = -1;
 };
 
 }  // namespace cairn::mount

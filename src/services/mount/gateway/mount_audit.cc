@@ -26,8 +26,9 @@ void Coordinator::Audit(LinkId id, std::string_view call, std::string_view key,
 }
 
 void Coordinator::AuditItems(LinkId id, const op::Batch& batch) const {
-  constexpr std::array kCalls = {"Make",  "Link",          "Unlink",   "Rename",      "Write",
-                                 "Punch", "SetAttributes", "SetXattr", "SetFileLock", "Link"};
+  constexpr std::array kCalls = {"Make",        "Link",  "Unlink",        "Rename",
+                                 "Write",       "Punch", "SetAttributes", "SetXattr",
+                                 "SetFileLock", "Link",  "Unlink"};
   static_assert(kCalls.size() == std::variant_size_v<decltype(Item::change)>);
   const auto entry = [](Ino in, const std::string& name) {
     return std::to_string(in.value) + '/' + name;

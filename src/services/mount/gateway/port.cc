@@ -165,8 +165,10 @@ bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
 bool MountPort::OnData(Link& link, Connection& from, wire::Frame frame, SharedBytes data) {
   if (const auto* read = std::get_if<wire::Read>(&frame)) return from.reads->Add(*read);
   auto* change = std::get_if<wire::Change>(&frame);
-  // The state machine would refuse a reader's item too, but only after its bytes are stored.
-  if (change == nullptr || !link.may_write) return false;
+  if (change == nullptr) return false;
+  // The state machine would refuse a reader's other items too, but only after their bytes are stored.
+  if (!link.may_write && !std::holds_alternative<item::SetFileLock>(change->item.change))
+    return false;
   from.changes.emplace_back(std::move(*change), std::move(data));
   if (!TakeChanges(link)) return false;
   FollowRoom(link);

@@ -92,8 +92,11 @@ void SessionLink::Send(wire::Frame frame) {
 
 std::vector<Ino> SessionLink::FullSubtrees() const {
   const std::set<Ino>& full = parts_.machine.full_subtrees();
-  if (subtree_ == Ino()) return {full.begin(), full.end()};
-  return full.contains(subtree_) ? std::vector{subtree_} : std::vector<Ino>();
+  std::vector<Ino> told;
+  if (subtree_ == Ino()) told.assign(full.begin(), full.end());
+  if (full.contains(subtree_)) told.push_back(subtree_);
+  if (parts_.machine.head().locking_readers && !is_old()) told.push_back(wire::kSeventhFormatMark);
+  return told;
 }
 
 void SessionLink::SendAlive(uint64_t call) {
@@ -268,6 +271,11 @@ void SessionLink::Do(const wire::Confirmed& confirmed) {
 void SessionLink::Submit(op::Batch batch, size_t weight) {
   if (!parts_.machine.head().upgraded() && std::ranges::any_of(batch.items, IsExtended))
     return End(Cause::kElsewhere, "the mount has sent a change that needs format version 5");
+  const auto removes_subtree = [](const Item& item) {
+    return std::holds_alternative<item::RemoveSubtree>(item.change);
+  };
+  if (!parts_.machine.head().locking_readers && std::ranges::any_of(batch.items, removes_subtree))
+    return End(Cause::kElsewhere, "the mount has sent a change that needs format version 7");
   parts_.stats.items += batch.items.size();
   parts_.stats.inline_bytes += batch.inline_data.size() - batch.cipher_head().size();
   for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);

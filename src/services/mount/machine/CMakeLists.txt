@@ -5,4 +5,5 @@ cairn_library(mount_machine
   DEPS cairn_mount_tree cairn_apply cairn_lease cairn_mvcc)
 
 cairn_test(mount_machine_test SOURCES conflicts_test.cc fill_test.cc formats_test.cc machine_test.cc
+    rights_test.cc
   DEPS cairn_mount_cleaner cairn_env_sim)

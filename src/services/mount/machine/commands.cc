@@ -46,7 +46,10 @@ void Fields(auto& io, Is<Forget> auto& v) { io(v.segments); }
 void Fields(auto& io, Is<Reap> auto& v) { io(v.orphans, v.remains); }
 void Fields(auto& io, Is<Relocate::Moves> auto& v) { io(v.ino, v.chunk, v.pieces); }
 void Fields(auto& io, Is<Relocate> auto& v) { io(v.moves, v.segments); }
-void Fields(auto& io, Is<Upgrade> auto& v) { io.Tail(v.merges, v.merges); }
+void Fields(auto& io, Is<Upgrade> auto& v) {
+  io.Tail(v.merges || v.locking_readers, v.merges);
+  io.Tail(v.locking_readers, v.locking_readers);
+}
 void Fields(auto&, Is<Flush> auto&) {}
 void Fields(auto& io, Is<TakeSnapshot> auto& v) { io(v.name, v.time, v.scheduled); }
 void Fields(auto& io, Is<RemoveSnapshot> auto& v) { io(v.number, v.rule); }
@@ -94,6 +97,9 @@ struct Soundness {
   bool operator()(const cmd::Attach& attach) const {
     return attach.cluster != 0 && attach.lease_seconds != 0 &&
            (attach.snapshot.empty() || attach.read_only);
+  }
+  bool operator()(const cmd::Upgrade& upgrade) const {
+    return upgrade.merges || !upgrade.locking_readers;
   }
   bool operator()(const cmd::TakeSnapshot& take) const { return IsValidName(take.name); }
   bool operator()(const cmd::MakeSubtree& make) const {

@@ -21,6 +21,7 @@ namespace cairn::mount {
 inline constexpr std::string_view kStoreKind = "file_system";
 inline constexpr command::Kind kMountCommand{128};
 inline constexpr version::Version kMergeVersion = version::kSixth;
+inline constexpr version::Version kLockingReadersVersion = version::kSeventh;
 
 // A segment that the file system has claimed in the store `files`.
 struct NewSegment {
@@ -164,6 +165,9 @@ struct Upgrade {
   // Needs kMergeVersion. From then on, only a conflict stops a returning journal: see conflicts.h.
   // The rules of subtrees.h and kSnapshotsLock begin with it too.
   bool merges = false;
+  // Needs kLockingReadersVersion, and `merges`. From then on, a read-only session may set file locks,
+  // and only an item::RemoveSubtree removes a subtree.
+  bool locking_readers = false;
 };
 
 // ---- Snapshots. These need version::kFifth.

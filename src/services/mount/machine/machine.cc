@@ -287,6 +287,7 @@ Result<std::string> Machine::Do(const cmd::Upgrade& upgrade) {
   metadata.Note(rest.status());
   now.counted = rest.ok() && *rest ? NumberIn(**rest, 0) : UINT64_MAX;
   now.merges = now.merges || upgrade.merges;
+  now.locking_readers = now.locking_readers || upgrade.locking_readers;
   return std::string();
 }
 

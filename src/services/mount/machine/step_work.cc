@@ -89,8 +89,15 @@ bool StepWork::Do(const op::Batch& batch) {
 
 bool StepWork::AdmitItem(const Item& item) {
   const Session& session = tables_.metadata.sessions().at(step_.session);
-  if (session.read_only) {
+  const auto* lock = std::get_if<item::SetFileLock>(&item.change);
+  if (session.read_only &&
+      (lock == nullptr || !IsOpenToReaders({lock->ino, LockPart::kFileLocks}))) {
     Punish("it may only read", EROFS);
+    return false;
+  }
+  if (RemovesSubtreeUnasked(item)) {
+    Punish("it may not remove a subtree; that needs a mount of release 0.6.0 without root_squash",
+           EPERM);
     return false;
   }
   // The mount may have accepted the item before `root_squash` was switched on.
@@ -104,6 +111,24 @@ bool StepWork::AdmitItem(const Item& item) {
     return false;
   }
   return squashes ? ApplyItem(WithRootSquashed(item)) : ApplyItem(item);
+}
+
+bool StepWork::IsOpenToReaders(LockId id) const {
+  return tables_.metadata.head().locking_readers && id.part == LockPart::kFileLocks &&
+         id != kSnapshotsLock && tables_.metadata.sessions().at(step_.session).snapshot == 0;
+}
+
+// Its owner could make a plain folder without a quota in its place.
+bool StepWork::RemovesSubtreeUnasked(const Item& item) {
+  Metadata& metadata = tables_.metadata;
+  const auto* unlink = std::get_if<item::Unlink>(&item.change);
+  if (unlink == nullptr && metadata.sessions().at(step_.session).squashed)
+    unlink = std::get_if<item::RemoveSubtree>(&item.change);
+  if (unlink == nullptr || !unlink->directory || !metadata.head().locking_readers) return false;
+  Entry entry;
+  if (!metadata.Get(EntryKey(unlink->parent, unlink->name), &entry)) return false;
+  const Node* node = tables_.nodes.Find(entry.ino);
+  return node != nullptr && node->inode.subtree == entry.ino;
 }
 
 bool StepWork::ApplyItem(const Item& item) {
@@ -167,7 +192,7 @@ void StepWork::Punish(const char* offence, int error) {
 
 bool StepWork::Do(const op::LockRequest& request) {
   if (request.mode == LockMode::kExclusive &&
-      tables_.metadata.sessions().at(step_.session).read_only) {
+      tables_.metadata.sessions().at(step_.session).read_only && !IsOpenToReaders(request.id)) {
     Punish("it may only read", EROFS);
   } else {
     tables_.locks.RequestLock(step_.session, request);

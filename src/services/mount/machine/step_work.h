@@ -63,6 +63,10 @@ class StepWork final : private Records {
   bool Do(const op::Offer& offer);
   // False: the batch ends before this item.
   bool AdmitItem(const Item& item);
+  // Whether a read-only session may change what this lock guards.
+  bool IsOpenToReaders(LockId id) const;
+  // Whether the item removes a subtree, although neither root nor the mount's user has asked for that.
+  bool RemovesSubtreeUnasked(const Item& item);
   bool ApplyItem(const Item& item);
   // Whether the session has the lock, or gets it back now.
   bool Has(LockId id, LockMode mode);

@@ -58,6 +58,7 @@ struct Head {
   bool merges = false;        // the rules of kMergeVersion apply: see cmd::Upgrade
   // For each ended session that has left TakenLock records, the key at which cmd::Reap goes on.
   std::vector<std::string> abandoned{};
+  bool locking_readers = false;  // the rules of kLockingReadersVersion apply: see cmd::Upgrade
 
   bool upgraded() const { return counted > 0; }
   bool incomplete() const { return life == 0 && upgraded(); }  // see cmd::Fill
@@ -70,7 +71,8 @@ void Fields(auto& io, Is<Head> auto& v) {
   io.Tail(v.upgraded() || snapshots, v.counted, v.record_bytes);
   io.Tail(snapshots || v.merges, v.flushes, v.counts.held_bytes);
   io.Tail(v.merges, v.merges);
-  io.Tail(!v.abandoned.empty(), v.abandoned);
+  io.Tail(!v.abandoned.empty() || v.locking_readers, v.abandoned);
+  io.Tail(v.locking_readers, v.locking_readers);
 }
 
 // What an inode's records count towards the quota. A directory pays for its names.

@@ -53,6 +53,10 @@ struct Unlink {
   friend bool operator==(const Unlink&, const Unlink&) = default;
 };
 
+// The same for the top of a subtree, by root or by the user who runs the mount. It needs format
+// version 7.
+struct RemoveSubtree : Unlink {};
+
 struct Rename {
   enum class How : uint8_t { kReplace = 0, kNoReplace = 1, kExchange = 2 };  // as renameat2's flags
 
@@ -129,7 +133,8 @@ struct SetFileLock {
 struct Item {
   Timestamp time = 0;  // by the mount's clock
   std::variant<item::Make, item::Link, item::Unlink, item::Rename, item::Write, item::Punch,
-               item::SetAttributes, item::SetXattr, item::SetFileLock, item::FirstLink>
+               item::SetAttributes, item::SetXattr, item::SetFileLock, item::FirstLink,
+               item::RemoveSubtree>
       change{};
 
   friend bool operator==(const Item&, const Item&) = default;

@@ -44,6 +44,7 @@ void Fields(auto& io, Is<Make> auto& v) {
 void Fields(auto& io, Is<Link> auto& v) { io(v.parent, v.name, v.ino); }
 void Fields(auto& io, Is<FirstLink> auto& v) { io(v.parent, v.name, v.ino); }
 void Fields(auto& io, Is<Unlink> auto& v) { io(v.parent, v.name, v.directory); }
+void Fields(auto& io, Is<RemoveSubtree> auto& v) { io(v.parent, v.name, v.directory); }
 void Fields(auto& io, Is<Rename> auto& v) {
   io(v.from_parent, v.from_name, v.to_parent, v.to_name);
   ExtendedBy(io, v.how, v.extended(), v.whiteout, v.uid, v.gid);

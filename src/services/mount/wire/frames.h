@@ -83,6 +83,12 @@ struct Space {
 };
 // Among `full_subtrees`, it says that `full` is due only to the quota, so overwrites have room.
 inline constexpr Ino kWholeFileSystem{0};
+// At their end, it says that the file system takes item::RemoveSubtree, and the file locks of read-only
+// sessions. Older mounts skip this, whereas they could not decode a further field.
+inline constexpr Ino kSeventhFormatMark{UINT64_MAX};
+inline bool HasSeventhFormat(const Space& space) {
+  return !space.full_subtrees.empty() && space.full_subtrees.back() == kSeventhFormatMark;
+}
 
 // ---- From the mount
 
@@ -122,7 +128,7 @@ struct KeepAlive {
 
 // Each is answered by a Granted with a new number, also if the session has the lock already. Requests
 // of one session that wait for the same lock become one, in the higher mode. None passes an earlier
-// waiter that has not lapsed. Only a session that may write wants kExclusive.
+// waiter that has not lapsed. A read-only session wants kExclusive only for LockPart::kFileLocks.
 struct LockRequest {
   struct Lock {
     LockId id{};

@@ -137,8 +137,10 @@ env::Routine<bool> AwaitOpening(const Operation& call, member::HostView& host,
   const Machine& machine = MachineIn(group);
   const auto has_announced = [&](NodeId id) { return machine.gateways().contains(id.value); };
   const auto is_ready = [&] {
-    const bool settled = std::ranges::all_of(group.record().wanted.members, has_announced) &&
-                         (machine.head().merges || !group.versions().Allows(kMergeVersion));
+    const bool settled =
+        std::ranges::all_of(group.record().wanted.members, has_announced) &&
+        (machine.head().merges || !group.versions().Allows(kMergeVersion)) &&
+        (machine.head().locking_readers || !group.versions().Allows(kLockingReadersVersion));
     return machine.IsOpenIn(host.cluster().id) && has_announced(host.self()) &&
            (settled || host.executor().Now() - call.began >= kAnnounceTimeout);
   };
