@@ -27,17 +27,21 @@ import time
 import zlib
 from collections.abc import Callable
 
+import bound_share
 import export_settings
+from bound_share import BoundShare
 from export_settings import BadSetting, Settings, Share
 from floating_address import FloatingAddress
 
 PROGRAM = pathlib.Path(__file__).resolve()
 RUN = pathlib.Path("/run/cairn-export")
 FILES, STATE, SAMBA, HEALTHY = RUN / "files", RUN / "state", RUN / "samba", RUN / "healthy"
+SHARES = RUN / "shares"  # see bound_share.py
 FENCE = ".cairn-export.lock"
 NFS_PORT, SMB_PORT, STATD_PORT = 2049, 445, 4046
 BAD_SETTING = 2  # the unit does not restart after this status
 TICKLES = 3  # a packet may be lost
+FOLLOW_SHARES_S = 2
 
 # The procedure NULL of NFS, in one record. A server without version 4 answers too.
 NFS_PING = struct.pack("!11I", 1 << 31 | 40, 1, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
@@ -69,18 +73,18 @@ def ganesha_config(settings: Settings, shares: list[Share]) -> str:
     return text
 
 
-def samba_config(settings: Settings, shares: list[Share]) -> str:
-    lines = [fill("smb.conf", netbios_name=identity(settings), state=STATE, local=SAMBA, files=FILES, fence=FENCE),
-             settings.samba]
-    for share in shares:
-        if share.smb_users:
-            lines += [f"[{share.name}]", f"path = {FILES / share.path}", f"read only = {share.read_only}",
-                      f"valid users = {'' if '*' in share.smb_users else ' '.join(share.smb_users)}", share.samba, ""]
+def samba_config(settings: Settings, shares: list[tuple[Share, BoundShare]]) -> str:
+    lines = [fill("smb.conf", netbios_name=identity(settings), state=STATE, local=SAMBA, fence=FENCE), settings.samba]
+    for share, bound in shares:
+        lines += [f"[{share.name}]", f"path = {bound.live}", f"shadow:mountpoint = {bound.live}",
+                  f"shadow:snapdir = {bound.versions}", f"read only = {share.read_only}",
+                  f"valid users = {'' if '*' in share.smb_users else ' '.join(share.smb_users)}", share.samba, ""]
     return "\n".join(lines)
 
 
 def existing_shares(settings: Settings) -> list[Share]:
-    """A client may have removed a share's folder, or replaced it by a symlink. The other shares must still start."""
+    """A client may have removed a share's folder, or replaced it by a symlink. The other shares must still start.
+    If that happens after this check, Ganesha follows no symlink in the path, and Samba gets a BoundShare."""
     shares = []
     for share in settings.shares:
         folder = FILES / share.path
@@ -219,11 +223,10 @@ class Holder:
     def mount(self) -> None:
         # Every user may write to the root of a new file system, so local users stay out until we have closed it.
         RUN.chmod(0o700)
-        # NFS promises that each change of names and attributes is durable. SMB clients take a closed file for saved.
-        options = "dirsync,sync-close" if self.settings.has_smb else "dirsync"
+        # NFS promises that each change of names and attributes is durable.
         for name, folder in (self.settings.file_system, FILES), (self.settings.state, STATE):
             folder.mkdir(exist_ok=True)
-            self.spawn(self.mounts, "cairn", "mount", "--foreground", "-o", options, name, folder)
+            self.spawn(self.mounts, "cairn", "mount", "--foreground", "-o", "dirsync", name, folder)
         for folder in FILES, STATE:
             while not folder.is_mount():
                 time.sleep(0.1)
@@ -241,7 +244,7 @@ class Holder:
             fence = os.open(folder / FENCE, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         except OSError as error:
             if error.errno == errno.EROFS and folder == FILES:
-                return  # such a mount has neither changes nor file locks
+                return  # such a mount has no changes, and its clients only have shared locks
             raise
         try:
             os.lockf(fence, os.F_TLOCK, 0)
@@ -258,8 +261,19 @@ class Holder:
         (SAMBA / "private").mkdir(mode=0o700, parents=True)
         (STATE / "samba").mkdir(exist_ok=True)
         (SAMBA / "private/secrets.tdb").symlink_to(STATE / "samba/secrets.tdb")
-        (RUN / "smb.conf").write_text(samba_config(self.settings, shares), encoding="utf-8")
+        bound_share.mount_home(SHARES)
+        served = [(share, BoundShare(FILES, share.path, SHARES / share.name)) for share in shares if share.smb_users]
+        self.in_thread(lambda: self.follow_shares([bound for _, bound in served]))
+        (RUN / "smb.conf").write_text(samba_config(self.settings, served), encoding="utf-8")
         self.spawn(self.servers, "smbd", "--foreground", "--no-process-group", f"--configfile={RUN}/smb.conf")
+
+    def follow_shares(self, shares: list[BoundShare]) -> None:
+        while True:
+            snapshots = bound_share.list_snapshots(FILES)
+            for share in shares:
+                share.follow_folder()
+                share.follow_snapshots(snapshots)
+            time.sleep(FOLLOW_SHARES_S)
 
     def start_statd(self) -> None:
         home, user = STATE / "statd", pwd.getpwnam("statd")
@@ -360,7 +374,7 @@ def tidy_up(addresses: list[FloatingAddress]) -> None:
     """After a holder that was killed."""
     for address in addresses:
         address.release()
-    for folder in FILES, STATE:
+    for folder in SHARES, FILES, STATE:
         subprocess.run(["umount", "--internal-only", "--no-canonicalize", "--force", "--lazy", folder],
                        stderr=subprocess.DEVNULL, check=False)
     HEALTHY.unlink(missing_ok=True)

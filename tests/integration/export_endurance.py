@@ -9,6 +9,7 @@ import errno
 import fcntl
 import os
 import random
+import shutil
 import subprocess
 import sys
 import time
@@ -20,7 +21,7 @@ from cluster import wait_for
 from exports import ADDRESS, ExportCluster
 from mounts import shell
 
-VERSIONS = ("3", "4.1")
+VERSIONS = ("3", "4.0", "4.1")  # all that the export offers
 PATIENCE_S = 900
 # The emulated machine is too slow for the usual ttl, and for passwords.
 SETTINGS = "ttl = 60s\ngrace = 60s\n[home]\nnfs-clients = 192.0.2.0/24\nroot-squash = no\n"
@@ -39,6 +40,29 @@ def start_client(folder):
         (folder / version).mkdir()
         shell(f"mount -n -t nfs -o vers={version} {ADDRESS}:/home {folder / version}", "/", PATIENCE_S)
     return [folder / version for version in VERSIONS]
+
+
+def check_default_version(folder):
+    """The manual's command tries the newest version first. It must end at one that this script checks."""
+    folder.mkdir()
+    options = shell(f"mount -n -t nfs {ADDRESS}:/home {folder}; grep ' {folder} ' /proc/mounts; umount {folder}", "/",
+                    PATIENCE_S)
+    assert f"vers={VERSIONS[-1]}," in options, options
+
+
+def check_reads(clients, direct):
+    """A client has the files that it has written in its cache. So each reads one of another mount, with a hole. That
+    mount then deletes them, and must get their room back."""
+    before, data = shutil.disk_usage(direct.path).used, random.Random(2).randbytes(300_000)
+    for client in clients:
+        path = direct / f"read{client.name}"
+        with open(path, "wb") as file:
+            file.write(data)
+            file.seek(1 << 20)
+            file.write(data)
+        assert (client / path.name).read_bytes() == data.ljust(1 << 20, b"\0") + data, f"NFS {client.name} misreads"
+        path.unlink()
+    wait_for(lambda: shutil.disk_usage(direct.path).used < before + len(data), "the room is back", PATIENCE_S)
 
 
 def make_source(folder, files):
@@ -103,7 +127,7 @@ def take_over(cluster, clients, direct, source, count):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         copies = [pool.submit(copy_and_list, source, client / name) for client, name in zip(clients, names)]
         wait_for(lambda: any(copy.done() for copy in copies) or
-                 all((direct / name / "folder0/file1").exists() for name in names), "both copy", PATIENCE_S)
+                 all((direct / name / "folder0/file1").exists() for name in names), "all copy", PATIENCE_S)
         assert not any(copy.done() for copy in copies), [copy.result() for copy in copies]
         holder.pull_plug()
         tell(f"{holder.name} is killed")
@@ -124,18 +148,23 @@ def run_guest(options):
         direct, source = cluster.mount("home"), cluster.folder / "source"
         cluster.machines[0].start_export()
         make_source(source, options.files)
-        shell("mkdir many; cd many; seq -f a-name-that-fills-the-pages-%04g 700 | xargs touch", direct.path, PATIENCE_S)
+        (direct / "many").mkdir()
+        for number in range(700):
+            os.mknod(direct / f"many/a-name-that-fills-the-pages-{number:04}", 0o644)
         cluster.machines[0].wait_serving(PATIENCE_S)
         tell("the export runs")
         clients = start_client(cluster.folder)
+        check_default_version(cluster.folder / "default")
         tell("the clients have mounted")
+        check_reads(clients, direct)
+        tell(f"NFS {', '.join(VERSIONS)}: the bytes are right, and deleted files are freed")
         witnesses = [Witness(client, direct) for client in clients]
         tell("the clients hold locks")
         for count in range(options.takeovers):
             take_over(cluster, clients, direct, source, count)
             for witness in witnesses:
                 witness.check_lock()
-            tell(f"NFS {' and '.join(VERSIONS)}: the trees are equal, and the locks are held")
+            tell(f"NFS {', '.join(VERSIONS)}: the trees are equal, and the locks are held")
         for witness in witnesses:
             witness.finish()
         shell(f"umount {' '.join(map(str, clients))}", "/")

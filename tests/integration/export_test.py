@@ -9,6 +9,7 @@ import pathlib
 import random
 import re
 import socket
+import struct
 import subprocess
 import tempfile
 import threading
@@ -30,6 +31,7 @@ from exports import ADDRESS, ADDRESS6, SETTINGS, ExportCluster
 from nfs_client import Client
 
 HINDRANCE = mounts.isolate(more=["--net"])
+MINOR_VERSION_MISMATCH = 10021
 SHARES = """grace = 4s
 [home]
 nfs-clients = 192.0.2.0/24, 2001:db8::/64
@@ -41,6 +43,9 @@ smb-users = *
 read-only = yes
 [elsewhere]
 nfs-clients = 192.0.2.7
+[swapped]
+path = /team/swapped
+smb-users = *
 [gone]
 path = /gone
 nfs-clients = *
@@ -94,6 +99,7 @@ class Export(unittest.TestCase):
         cls.direct = cls.cluster.mount("home")
         (cls.direct / "reports").mkdir()
         (cls.direct / "reports").chmod(0o777)
+        (cls.direct / "team/swapped").mkdir(parents=True)
         (cls.direct / "gone").symlink_to("/etc")
         cls.holder, cls.standby = cls.cluster.machines
         cls.holder.start_export()
@@ -119,6 +125,9 @@ class Export(unittest.TestCase):
                                "-c", commands], cwd=self.cluster.folder, capture_output=True, text=True,
                               timeout=PATIENCE_S, check=False)
         return done.stdout + done.stderr
+
+    def versions(self, share, path):
+        return sorted(set(re.findall(r"@GMT-[-.\d]+", self.smb(f"allinfo {path}", share))))
 
     def server_sid(self):
         return re.search(r"S-1-5-21\S+", self.holder.run("net -s /run/cairn-export/smb.conf getlocalsid"))[0]
@@ -225,6 +234,36 @@ class Export(unittest.TestCase):
         self.assertRegex(self.smb("mkdir new", "reports"), "ACCESS_DENIED|WRITE_PROTECTED")
         self.assertIn("LOGON_FAILURE", self.smb("ls", password="wrong"))
 
+    def test_nfs_4_2_is_not_offered(self):
+        def status_of(minor):
+            """Of a COMPOUND without operations."""
+            with socket.create_connection((ADDRESS, 2049)) as connection, connection.makefile("rb") as answer:
+                connection.sendall(struct.pack("!14I", 1 << 31 | 52, 1, 0, 2, 100003, 4, 1, 0, 0, 0, 0, 0, minor, 0))
+                return struct.unpack("!8I", answer.read(32))[7]
+        self.assertEqual([status_of(minor) for minor in (0, 1, 2)], [0, 0, MINOR_VERSION_MISMATCH])
+
+    def test_a_file_that_nfs_has_read_is_freed_when_another_mount_deletes_it(self):
+        (self.direct / "read once").write_bytes(b"room")
+        self.assertEqual(Client(ADDRESS, "home").read("/read once"), b"room")
+        (self.direct / "read once").unlink()
+        wait_for(lambda: "read once" not in self.holder.run("ls -l /proc/$(cat /run/cairn-export/ganesha.pid)/fd || :"),
+                 "Ganesha closes the file", 3 * PATIENCE_S)
+
+    def test_a_symlink_in_place_of_a_share_does_not_lead_to_the_holders_disk(self):
+        self.holder.run("mkdir -p /run/local/swapped; echo local >/run/local/swapped/private")
+        (self.direct / "team/swapped/own").write_text("own")
+        self.assertIn("own", self.smb("ls", "swapped"))
+        mounts.shell("mv team before; ln -s /run/local team", self.direct.path)
+        self.assertNotIn("private", self.smb("ls", "swapped"))
+        self.cluster.fs("snapshot", "home", "swapped-2020-05-05-050505")
+        mounts.shell("rm team; mkdir -p team/swapped; touch team/swapped/anew", self.direct.path)
+        self.cluster.fs("snapshot", "home", "mended-2020-06-06-060606")
+        wait_for(lambda: "@GMT-2020.06.06-06.06.06" in self.versions("swapped", "anew"), "the new folder is served")
+        self.assertIn("NT_STATUS", self.smb("get @GMT-2020.05.05-05.05.05/private private", "swapped"))
+        for name in "swapped-2020-05-05-050505", "mended-2020-06-06-060606":
+            self.cluster.fs("rm-snapshot", "home", name, "--yes")
+        wait_for(lambda: "mended" not in self.holder.run("cat /proc/mounts"), "the holder lets the snapshot go")
+
     def test_smbclient_stores_renames_and_reads_previous_versions(self):
         def store(text):
             (self.cluster.folder / "letter").write_text(text)
@@ -239,7 +278,8 @@ class Export(unittest.TestCase):
         self.cluster.fs("schedule", "home", "--keep=none")
         store("third")
         for share, path in ("home", "reports/letter"), ("reports", "letter"):
-            versions = sorted(set(re.findall(r"@GMT-[-.\d]+", self.smb(f"allinfo {path}", share))))
+            wait_for(lambda: self.versions(share, path)[-1:] > ["@GMT-2021"], "a scheduled snapshot shows")
+            versions = self.versions(share, path)
             self.assertEqual(versions[:1], ["@GMT-2020.01.02-03.04.05"])
             for version, text in (versions[0], "first"), (versions[-1], "second"):
                 self.assertNotIn("NT_STATUS", self.smb(f"get {version}/{path} old", share))
