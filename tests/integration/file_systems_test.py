@@ -212,7 +212,7 @@ class Backups(Case):
             old, backup = cluster.mount("home"), cluster.folder / "backup.cairn"
             for name in ("kept", "deleted"):
                 save(old / name, body(name))
-            told = cluster.cairn("backup", backup)
+            told = cluster.cairn("backup", backup, "--without-bytes")
             self.assertIn("not the bytes of their files", self.done(told))
             self.assertRegex(told.stderr, r"\[3/3\] files")
             save(old / "deleted", b"")
