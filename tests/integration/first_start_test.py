@@ -126,6 +126,20 @@ class FirstStart(unittest.TestCase):
             cluster.wait_healthy([holds, lacks])
             self.assertEqual(cluster.get("k", on=lacks), "new")
 
+    def test_members_with_an_address_begin_only_together(self):
+        cluster = Cluster(production=False, extra=["--address=127.0.0.1", *(
+            f"--listen-{port}-urls=none" for port in ("s3", "zookeeper", "mount", "metrics"))])
+        self.addCleanup(cluster.end)
+        *early, last = cluster.members
+        for member in early:
+            member.start()
+        for member in early:
+            wait_for(lambda m=member: f'"no-answer":"{last.name}"' in m.log_text() or m.healthy(),
+                     "it has heard the other", explain=cluster.logs)
+            self.assertFalse(member.healthy())
+        last.start()
+        cluster.wait_healthy()
+
     def test_a_member_that_begins_anew_does_not_elect_an_old_one(self):
         with Cluster() as cluster:
             old, founder, waiting = cluster.members

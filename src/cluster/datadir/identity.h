@@ -69,8 +69,8 @@ Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir);
 // copy, which would vote beside its original. They are the first members, unless others were noted.
 std::vector<membership::Member> ExpectedMembers(env::FileSystem& files, const std::string& data_dir,
                                                 const Identity& identity);
-// For a member whose flags have no reason to name a first member: it was recovered, or has joined
-// without naming one. They get a file of their own, because 0.4.0 must still read the identity.
+// For a member that was recovered, or has joined. They get a file of their own, because 0.4.0 must
+// still read the identity.
 Status NoteExpectedMembers(env::FileSystem& files, const std::string& data_dir,
                            std::span<const membership::Member> members);
 // The removal is durable with the next WriteIdentity.

@@ -311,7 +311,10 @@ void ReadLog(const FlagValues& values, Reader* reader, Config* config) {
 }
 
 void ReadSwitches(const FlagValues& values, Reader* reader, Config* config) {
-  config->initial_cluster_needs_all = reader->Bool("initial-cluster-needs-all");
+  // A majority of empty members would hide the data of the others. etcd's flags keep etcd's rule.
+  config->initial_cluster_needs_all = values.Given("initial-cluster-needs-all")
+                                          ? reader->Bool("initial-cluster-needs-all")
+                                          : !config->address.empty();
   config->force_new_cluster = reader->Bool("force-new-cluster");
   config->cors_origins = values.GetList("cors");
   config->allowed_hosts = values.GetList("host-whitelist");

@@ -33,6 +33,7 @@ struct Joined {
   ClusterId cluster;
   NodeId self;
   std::vector<membership::Member> first_members;  // in order of id
+  std::vector<membership::Member> members = {};   // the present ones
 };
 
 struct Config : Common {

@@ -240,10 +240,11 @@ Status DataDir::Begin(Random& random, const Config& config,
   return files_.SyncDirectory(config.data_dir);
 }
 
-// The operator may keep the flags of the joining, or go back to those of the founding.
+// The operator may keep the flags of the joining, or go back to those of the founding. But a founder
+// counts only while it is a member at that place. A recovered copy has its original's founders.
 Status DataDir::NoteExpectedMembers(const Config& config) {
-  std::vector<membership::Member> expected = identity_.first_members;
-  if (NamesAnyOf(config, expected)) return datadir::ForgetExpectedMembers(files_, data_dir_);
+  if (!config.joined) return datadir::ForgetExpectedMembers(files_, data_dir_);
+  std::vector<membership::Member> expected = config.joined->members;
   expected.insert(expected.end(), config.initial_cluster.begin(), config.initial_cluster.end());
   return datadir::NoteExpectedMembers(files_, data_dir_, expected);
 }

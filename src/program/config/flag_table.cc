@@ -108,7 +108,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"initial-cluster", kList, "", kCluster,
      "the first members: name=peer-url,... (default: this member alone)"},
     {"initial-cluster-needs-all", kBool, "false", kCluster,
-     "begin a new cluster only when all first members answer; not with a witness"},
+     "begin a new cluster only when all first members answer, as members with --address do unless "
+     "this is false; not with a witness"},
     {"initial-cluster-state", kText, "new", kCluster,
      "whether a member without data begins a cluster (new), joins one (existing), or does what "
      "fits, and also adds or replaces itself (auto)"},

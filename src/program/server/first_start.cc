@@ -183,8 +183,11 @@ void FirstStart::FoundOrWait() {
       {{"no-answer", Join(silent, ",")},
        {"errors", Join(errors, ". ")},
        {"what-to-do",
-        "start the others. If this member had data, mount its disk; if a majority has "
-        "lost theirs for good, see `cairn recover`"}});
+        std::string("start the others. If this member had data, mount its disk; if a majority has "
+                    "lost theirs for good, see `cairn recover`") +
+            (MayFound(config_) && all && !config_.initial_cluster_state_auto
+                 ? ". A witness never answers, so with one give --initial-cluster-needs-all=false"
+                 : "")}});
 }
 
 // A member that is being replaced is not listed for a moment. So it never takes that for a refusal.

@@ -13,7 +13,7 @@
 //     (src/program/admin/member_changes.h).
 //   - No log holds an entry, and those that answer are a majority together with it: the cluster
 //     begins with them, unless the state is `existing`. With `auto` or --initial-cluster-needs-all,
-//     all must answer.
+//     which is the default with --address, all must answer.
 //   - Fewer answer: it waits, because one of the others may know what it has lost.
 //
 // It writes nothing, so a crash at any point only repeats the questions. Meanwhile it answers the same

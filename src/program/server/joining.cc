@@ -98,7 +98,8 @@ Standing Take(const config::Config& config, const membership::Introduction& told
                 Quoted(Join(listed.peer_urls, ",")) +
                 ", who is no member of the cluster; compare it with `cairn member ls`"};
   }
-  return {.kind = Kind::kPlace, .place = config::Joined{told.cluster, self.id, told.first_members}};
+  return {.kind = Kind::kPlace,
+          .place = config::Joined{told.cluster, self.id, told.first_members, told.members}};
 }
 
 Standing BeforeTheBeginning(const config::Config& config, const membership::Introduction& told) {
@@ -150,9 +151,10 @@ Standing Interpret(const config::Config& config, const membership::Introduction&
   if (!told.begun && !knows_members) return BeforeTheBeginning(config, told);
   if (told.offer) {
     if (told.offer->place == kNobody) return {Kind::kWait, told.offer->why};
-    return {.kind = Kind::kPlace,
-            .place = config::Joined{told.cluster, told.offer->place, told.first_members},
-            .certain = true};
+    return {
+        .kind = Kind::kPlace,
+        .place = config::Joined{told.cluster, told.offer->place, told.first_members, told.members},
+        .certain = true};
   }
   const auto first = std::ranges::find(told.members, config.self, &membership::Member::id);
   if (MayFound(config) && told.cluster == config.cluster && first != told.members.end()) {
