@@ -207,6 +207,7 @@ class Year:
                 self.join(machine)
             self.trust(first)
             self.admin(f"cairn repository refill {REPOSITORY}; cairn fs fsck home; cairn objects resume")
+            self.admin("cairn settings set backup-repository=/shared/backups")
             for machine in lost:
                 forget = f"! cairn node ls | grep -w ^{machine.name} || cairn node rm {machine.name} --yes"
                 until(lambda: self.admin(forget), f"the cluster has counted its copies without {machine.name}")

@@ -186,6 +186,7 @@ class Backups(SettingsTest):
         member.start()
         problem = self.wait(lambda: self.problem("backups_paused"), "the status tells")
         self.assertEqual(problem["command"], f"cairn settings set 'backup-repository={place}'")
+        self.cluster.wait_shown("settings rm backup-repository", "status", status=1)
         self.settings("set", "backup-keep=last=1")
         self.assertEqual(self.row("backup-repository")["state"], "paused")
         self.assertEqual(member.metric("cairn_backup_interval_seconds"), 0)
@@ -219,6 +220,12 @@ class Backups(SettingsTest):
             self.check_paused_until_set(second)
             self.assertEqual(run_cairn("recover", f"--data-dir={member.data_dir}", "--yes").returncode, 0)
             self.check_paused_until_set(second)
+            # A trial ends the warning by giving the repository up.
+            self.assertEqual(run_cairn("recover", f"--data-dir={member.data_dir}", "--yes").returncode, 0)
+            member.start()
+            self.wait(lambda: self.problem("backups_paused"), "the status tells")
+            self.settings("rm", "backup-repository")
+            self.cluster.wait_shown("^HEALTHY", "status")
 
 
 if __name__ == "__main__":

@@ -98,10 +98,11 @@ void AddSettingRisks(const config::SettingRules& rules, const cairnpb::Report& r
     risks->push_back(
         {"backups are paused",
          place,
-         {cairnpb::Problem::NOTE, "backups_paused",
+         {cairnpb::Problem::WARNING, "backups_paused",
           "This cluster was restored or recovered, so it makes no backups into the original's " +
               place + ".",
-          "If it is a trial, leave it so. If it replaces the original, set that again:",
+          "If it is a trial, run `cairn settings rm backup-repository`. If it replaces the "
+          "original, set that again:",
           "docs/operating/settings.md#after-a-restore",
           "cairn settings set '" + absl::StrReplaceAll(place, {{"'", R"('\'')"}}) + "'"}});
   }

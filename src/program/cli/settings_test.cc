@@ -65,7 +65,9 @@ TEST(Settings, AWrongValueGetsTheMessageOfItsFlag) {
 TEST(Settings, AChangeMustFitTheOtherSettings) {
   EXPECT_THAT(RefusalOf({{"backup-every", "1m"}}), HasSubstr("needs --backup-repository"));
   const Values backups = {{"backup-repository", "/r"}, {"backup-every", "1m"}};
-  EXPECT_THAT(RefusalOf({{"backup-repository", ""}}, backups), HasSubstr("in one command"));
+  EXPECT_TRUE(RulesWith()->Change(backups, {{"backup-repository", ""}})->empty());
+  EXPECT_THAT(RefusalOf({{"backup-repository", ""}, {"backup-every", "2m"}}, backups),
+              HasSubstr("needs --backup-repository"));
   EXPECT_EQ(RefusalOf({{"backup-repository", ""}, {"backup-every", ""}}, backups), "");
   EXPECT_THAT(
       RefusalOf({{"auto-compaction-mode", "revision"}}, {{"auto-compaction-retention", "8h"}}),

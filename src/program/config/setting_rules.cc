@@ -111,6 +111,11 @@ Result<FlagValues> SettingRules::Read(const Group& group, const Values& settings
 }
 
 Result<SettingRules::Values> SettingRules::Change(Values now, const Values& changes) const {
+  // The rest of a place's group needs the place, so it goes too.
+  for (const auto& [name, value] : changes) {
+    if (!value.empty() || !IsPlace(name)) continue;
+    for (const std::string_view other : GroupOf(name)->names) now.erase(std::string(other));
+  }
   for (const auto& [name, value] : changes) {
     const bool removed = now.erase(name) > 0 && value.empty();
     if (GroupOf(name) == nullptr && !removed) return Unknown(name);

@@ -7,7 +7,7 @@ from s3_client import b64
 from .. import checks
 from ..model import DATA, HEALTH, Violation
 from ..plan import step
-from . import backups, members, stores
+from . import backups, members, settings, stores
 
 
 def choose_survivor(admin, world):
@@ -42,6 +42,7 @@ def recover_from(admin, world, survivor):
     admin.cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
     survivor.state, site.repair_after = "existing", "10m"  # or else the cluster forgets the others' disks
     admin.start(survivor)
+    settings.resume_schedule(admin, world)
     for member in others:
         members.admit(admin, world, member)
     if others:
@@ -81,6 +82,7 @@ def restore_all(admin, world):
     rewind(world)
     with backups.restoring(world):
         backups.restore_site(admin, world, site)
+        settings.resume_schedule(admin, world)
         members.admit_nodes(admin, site.nodes())
         backups.refill(admin, world)
         checks.check_data(world)

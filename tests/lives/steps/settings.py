@@ -38,7 +38,7 @@ def change_settings(admin, world):
 
 @step(lock="settings")
 def schedule_backups(admin, world):
-    """The schedule may stay on. A later restore or recovery then pauses it, until this step comes again."""
+    """The schedule may stay on. A later restore or recovery then pauses it."""
     def scheduled():
         return {row["backup"] for row in backups.listed(admin, world) if row["made_by"] != "command"}
     before = scheduled()
@@ -46,3 +46,10 @@ def schedule_backups(admin, world):
     world.wait(BACKUP, "a scheduled backup", lambda: scheduled() <= before and "there is no new one")
     if admin.choose([True, False]):
         admin.cairn("settings", "rm", *names)
+
+
+def resume_schedule(admin, world):
+    """After a restore or a recovery, the status warns until the operator has done this."""
+    rows = json.loads(admin.cairn("settings", "ls", "--json").splitlines()[-1])["settings"]
+    if any(row["state"] == "paused" for row in rows if row["name"] == "backup-repository"):
+        change(admin, backup_repository=world.repository)
