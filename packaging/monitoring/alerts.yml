@@ -92,6 +92,7 @@ groups:
         expr: |
           cairn_store_damaged{job=~".*cairn.*"} + cairn_log_entries_lost{job=~".*cairn.*"}
           + cairn_pleading{job=~".*cairn.*"} > 0
+          or cairn_copy_damaged{job=~".*cairn.*"} > 0
         for: 15m
         labels: {severity: critical}
         annotations:

@@ -35,10 +35,12 @@ class Scales {
     for (const cairnpb::Store& store : report.stores()) {
       const bool in_trouble = store.state() != cairnpb::Store::OK && store.alarms().empty();
       if (store.moving() || in_trouble) return false;
-      Add(store, store.balanced());
+      // The operator must choose the right replica, and a move would copy the leader's.
+      const bool movable = store.balanced() && std::ranges::count(store.alarms(), "CORRUPT") == 0;
+      Add(store, movable);
       for (const cairnpb::Store& shard : store.shards()) {
         if (shard.range().role() != cairnpb::Store::Range::SERVING) return false;
-        Add(shard, store.balanced());
+        Add(shard, movable);
       }
     }
     for (const auto& [name, member] : members_)

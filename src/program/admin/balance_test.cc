@@ -69,6 +69,14 @@ TEST_F(BalanceTest, ANewMemberGetsItsShareAlsoInALargeCluster) {
   for (const auto& [member, count] : counts) EXPECT_TRUE(count >= 8 && count <= 10) << member;
 }
 
+TEST_F(BalanceTest, NothingOfAStoreMovesUnderCorrupt) {
+  AddMembers("abcd");
+  for (int i = 0; i < 4; ++i) AddStore("abc", 0.4f).add_alarms("NOSPACE");
+  EXPECT_TRUE(NextBalanceStep(report_).has_value());
+  for (cairnpb::Store& store : *report_.mutable_stores()) store.add_alarms("CORRUPT");
+  EXPECT_FALSE(NextBalanceStep(report_).has_value());
+}
+
 TEST_F(BalanceTest, ALeaderMovesBeforeACopy) {
   AddMembers("abcd");
   AddStore("abc", 0.4f);

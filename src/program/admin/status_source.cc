@@ -40,6 +40,15 @@ void DescribeCopy(member::StoreCopy& group, const router::EtcdFrontEnd& clients,
   }
 }
 
+void AddDamageOfCopies(member::HostView& view, frontend::MetricsText* page) {
+  for (const auto& [id, record] : view.stores().all()) {
+    member::StoreCopy* const copy = view.LaneOf(id) == view.lane() ? view.Find(id) : nullptr;
+    if (copy == nullptr) continue;
+    page->Gauge("cairn_copy_damaged", "1: this replica's state, or an entry of its log, is damaged",
+                DamageOf(member::GroupMember::Of(*copy)).empty() ? 0 : 1, {{"store", record.name}});
+  }
+}
+
 void AddStores(const placement::StoreMap& stores, monitor::Observation* seen) {
   for (const auto& [id, record] : stores.all()) {
     seen->stores.push_back({id,
@@ -106,6 +115,7 @@ env::Routine<frontend::MetricsText> StatusSource::GatherMetrics() {
   const auto measure = [this](member::HostView& view) {
     frontend::MetricsText own;
     port_.front_end().On(view.lane()).AddMetrics(&own);
+    AddDamageOfCopies(view, &own);
     for (const frontend::Running* const service : services_.On(view)) service->AddMetrics(&own);
     return own;
   };

@@ -37,6 +37,11 @@ Sampler::Sampler(ShardCopy& copy, NodeId self, const LoadMeter& meter,
 }
 
 void Sampler::OnSample(const AskSample&, env::Time, Reply reply) {
+  // Nothing is split or merged without a sample. New shards would copy just one of the states.
+  if (copy_.group().alarms().IsRaised(alarm::Type::kCorrupt)) {
+    return reply.Fail({StatusCode::kFailedPrecondition, Reason::kOther,
+                       "the shard " + copy_.group().name() + " has the alarm CORRUPT"});
+  }
   Sample([this, to = std::move(reply)](const AskSample::Answer& own) mutable {
     const bool hotter =
         executor_.Now() < hottest_until_ && hottest_.load_permille > own.load_permille;
