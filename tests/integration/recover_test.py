@@ -74,7 +74,7 @@ class Recover(unittest.TestCase):
             again = run_cairn("recover", f"--data-dir={survivor.data_dir}")
             self.assertEqual(again.returncode, 2, "a member runs in it")
 
-    def test_a_second_time_only_the_identity_changes(self):
+    def test_a_second_time_the_members_stay_and_the_identity_changes(self):
         with Cluster() as cluster:
             survivor, _ = self.lose_majority(cluster)
             self.assertEqual(run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes").returncode, 0)
@@ -85,7 +85,7 @@ class Recover(unittest.TestCase):
             before = lineage.read_bytes()
             again = run_cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
             self.assertEqual(again.returncode, 0)
-            self.assertIn("there is nothing to do", again.stdout)
+            self.assertIn("the only one already", again.stdout)
             self.assertNotEqual(lineage.read_bytes(), before)
             survivor.start()
             cluster.wait_healthy([survivor])
@@ -195,7 +195,14 @@ class Recover(unittest.TestCase):
             try:
                 cluster.join("m2")
                 cluster.wait_healthy()
-                self.assertEqual(cluster.get("k", on=cluster.members[1]), "v")
+                joined = cluster.members[1]
+                self.assertEqual(cluster.get("k", on=joined), "v")
+                # Both clusters have the same founder, but this directory does not belong to the original.
+                joined.kill()
+                flags = [flag for flag in joined.flags() if not flag.startswith("--initial-cluster")]
+                refused = run_cairn("server", *flags, f"--initial-cluster={original.name}={original.peer_url()}")
+                self.assertEqual(refused.returncode, 1, refused.stderr)
+                self.assertIn("the flags name none of these places", refused.stderr)
             finally:
                 cluster.members.append(original)
             self.assertEqual(len(cluster.etcdctl("member", "list", on=original).splitlines()), 1)

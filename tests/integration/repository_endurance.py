@@ -267,7 +267,7 @@ def switch(options):
             new.wait_serving()
             assert contents(new) == saved, (call, number)
             revision = int(member.post("/v3/kv/put", {"key": encoded("new")})["header"]["revision"])
-            assert revision >> 40 == 1, (call, number, revision)
+            assert 2**50 < revision <= time.time_ns() // 1000, (call, number, revision)
             member.kill()
         assert killed, "strace has killed nothing"
         print(f"  kills at {killed} of {len(moments)} calls spoiled nothing")

@@ -7,6 +7,7 @@
 #include "src/base/wire.h"
 #include "src/cluster/apply/entry_auditor.h"
 #include "src/cluster/apply/site.h"
+#include "src/cluster/apply/skip.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/conf_record.h"
 #include "src/store/auth/directory.h"
@@ -28,7 +29,8 @@ Applier::Applier(mvcc::Store& store, membership::Cluster& cluster, KindApplier& 
       kind_(kind),
       self_(self),
       slice_keys_(slice_keys),
-      first_group_(group == kFirstGroup) {}
+      first_group_(group == kFirstGroup),
+      skip_due_(store.System(mvcc::kSkipDueRecord).has_value()) {}
 
 replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view command,
                                             bool reply_wanted) {
@@ -41,6 +43,14 @@ replica::StateMachine::Reply Applier::Apply(raft::EntryId id, std::string_view c
     return End(Status(StatusCode::kInternal, Reason::kOther, "empty command"));
   }
   const command::Kind kind{static_cast<uint8_t>(command[0])};
+  if (kind == kSkipCommand) [[unlikely]]
+    return End(SkipTokens(command.substr(1)));
+  // Each member proposes the skip first. So this happens only if a change of leader has delayed it.
+  // But the log of a promoted site begins with its map, which takes no revision.
+  if (skip_due_ && kind != command::Kind::kStoreMap) [[unlikely]] {
+    return End(Status(StatusCode::kUnavailable, Reason::kLeaderChanged,
+                      "the restored store has not skipped its lost revisions yet; try again"));
+  }
   if (kind == command::Kind::kClusterUsers && directory_ != nullptr) [[unlikely]] {
     const bool taken = directory_->TakeCopy(context_->txn(), command.substr(1));
     return End(EmptyReply(taken ? OkStatus() : command::Malformed()));
@@ -71,6 +81,21 @@ Result<std::string> Applier::ApplyConf(raft::EntryId id, const raft::ConfState& 
                                         command.substr(1)));
   CHECK(reply.has_value(), "what changes the members is done in one go");
   return *std::move(reply);
+}
+
+// No alarm stops it. A machine that keeps no keys of etcd has tokens of its own, or none.
+Result<std::string> Applier::SkipTokens(std::string_view body) {
+  Result<std::string> reply = std::string();
+  if (alarms_ != nullptr) {
+    reply = kind_.Apply(*context_, kSkipCommand, body);
+  } else if (const auto to = ApplySkip(*context_, body, store_.revision(), mvcc::kSkipsRecord);
+             to.ok()) {
+    context_->txn().SkipTo(*to);
+  } else {
+    reply = to.status();
+  }
+  skip_due_ = store_.System(mvcc::kSkipDueRecord).has_value();
+  return reply;
 }
 
 // A removed voter stays a member until the joint configuration ends. The entry that ends it has no

@@ -95,6 +95,7 @@ class Applier final : public replica::StateMachine {
 
  private:
   void RemoveDeparted(const raft::ConfState& now);
+  Result<std::string> SkipTokens(std::string_view body);
   // Ends the entry, unless it has unfinished work.
   Reply End(Result<std::string> reply);
   void AfterEntry();
@@ -111,6 +112,7 @@ class Applier final : public replica::StateMachine {
   std::optional<Context> context_;  // of the current or the last entry
   bool busy_ = false;               // an entry is unfinished: Continue must be called
   bool in_batch_ = false;
+  bool skip_due_;  // the store has mvcc::kSkipDueRecord
   std::vector<env::Task> between_entries_;
   uint64_t tell_beyond_ = UINT64_MAX;
   env::Task growth_observer_;

@@ -11,6 +11,7 @@
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/records.h"
 #include "src/store/mvcc/files/latest_family.h"
+#include "src/store/mvcc/skips.h"
 
 namespace cairn::archive {
 namespace {
@@ -31,6 +32,7 @@ bool IsOfCluster(std::string_view name) {
   constexpr std::array<std::string_view, 5> kPrefixes = {"member/", "removed/", "version/",
                                                          "group/", "store/"};
   return name == "conf" || name == "stores" || name == auth::kCopyKey ||
+         name == mvcc::kSkipDueRecord ||
          std::ranges::any_of(kPrefixes, [&](std::string_view p) { return name.starts_with(p); });
 }
 

@@ -35,6 +35,8 @@ struct RestoreOptions {
   datadir::Identity identity;
   // Must not hold a member. The files are created here, so `files` must allow that.
   OfflineFolder folder;
+  bool skips =
+      false;  // stores with fencing tokens are marked for a skip (src/cluster/apply/skip.h)
 };
 
 struct MadeMember {

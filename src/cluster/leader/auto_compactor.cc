@@ -4,11 +4,13 @@
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/base/check.h"
 #include "src/base/log.h"
 #include "src/cluster/background/proposal.h"
 #include "src/store/command/compaction.h"
+#include "src/store/mvcc/skips.h"
 
 namespace cairn::leader {
 namespace {
@@ -85,6 +87,11 @@ int64_t AutoCompactor::Due() const {
   int64_t revision = 0;
   if (options_.keep_revisions > 0) {
     revision = Revision() - options_.keep_revisions;
+    // Skipped revisions do not count. Otherwise all history before a restore would go at once.
+    const std::vector<mvcc::Skip> skips =
+        mvcc::DecodeSkips(store_.System(mvcc::kSkipsRecord).value_or(""));
+    for (auto skip = skips.rbegin(); skip != skips.rend() && revision < skip->to; ++skip)
+      revision -= skip->to - skip->from;
   } else if (executor_.Now() - last_success_ >= pause_) {
     revision = noted_.front();
   }

@@ -9,6 +9,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/replication/replica/replica_harness.h"
 #include "src/store/command/command.h"
+#include "src/store/mvcc/skips.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::leader::auto_compactor_test {
@@ -137,6 +138,18 @@ TEST_F(AutoCompactorTest, RevisionsAreCountedEveryFiveMinutes) {
   EXPECT_THAT(Take(), ElementsAre(9));
   h_.world().RunFor(env::seconds(3600));
   EXPECT_THAT(Take(), ElementsAre(10)) << "16 puts: revision 17, once";
+}
+
+TEST_F(AutoCompactorTest, SkippedRevisionsAreNotCounted) {
+  Start({.keep_revisions = 7});
+  RunMinutes(8);
+  const std::vector<mvcc::Skip> skips = {{9, 1000}};
+  mvcc::WriteTxn& txn = h_.store().Begin(h_.next());
+  txn.SetSystem(mvcc::kSkipsRecord, codec::Encode(codec::Rest(skips)));
+  txn.SkipTo(1000);
+  txn.Commit();
+  RunMinutes(3);
+  EXPECT_THAT(Take(), ElementsAre(4)) << "10 puts, as without the skip";
 }
 
 }  // namespace

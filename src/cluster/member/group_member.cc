@@ -6,6 +6,7 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/apply/site.h"
+#include "src/cluster/apply/skip.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/host_context.h"
 #include "src/cluster/member/loops/loop_log.h"
@@ -28,6 +29,19 @@ std::unique_ptr<wal::Wal> LogFor(HostLoop& host, GroupId group, LogOfGroup start
   HostIo& io = *host.context().io;
   return NewLoopLog(host.executor(), host.On(env::kMainLoop).executor(), io.log().wal(), group,
                     std::move(start), group == kFirstGroup ? &io.first_refusal() : nullptr);
+}
+
+// The replica keeps the order of its commands, so those of this member's clients come afterwards.
+void ProposeSkipIfDue(GroupMember& group) {
+  if (!group.store().System(mvcc::kSkipDueRecord) || !group.replica().stopped().ok()) return;
+  env::Executor& executor = group.env().executor;
+  const auto repeat = [&group, &executor](const Result<std::string>& reply) {
+    if (reply.ok()) return;
+    executor.Schedule(executor.Now() + group.election_timeout(),
+                      [&group] { ProposeSkipIfDue(group); });
+  };
+  group.replica().Propose(apply::SkipCommand(executor.UnixNanos(), /*only_if_due=*/true),
+                          env::Time::Never(), repeat);
 }
 
 }  // namespace
@@ -84,6 +98,7 @@ Status GroupMember::Start() {
     if (Status s = log.BeginRejoin(log_length.message()); !s.ok()) return s;
   }
   if (Status s = OpenReplica(); !s.ok()) return s;
+  ProposeSkipIfDue(*this);
   StartLeaderDuties();
   AnswerQuestions();
   Observe();

@@ -48,6 +48,7 @@
 #include "src/program/logging/protobuf_log.h"
 #include "src/program/offline/lone_member.h"
 #include "src/program/offline/offline.h"
+#include "src/program/offline/skipping.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
 #include "src/program/server/server.h"
@@ -93,6 +94,7 @@ Result<bool> ForceNewCluster(const config::Config& config) {
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
   plan->stores.commands = RecoverCommands();
+  plan->stores.skips_at = real.loop().UnixNanos();
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
   Status outcome;
@@ -437,6 +439,7 @@ int Recover(const FolderFlags& flags) {
   if (!plan.ok()) return CannotInspect(plan.status());
   const std::string place = offline::DescribePlace(*plan);
   plan->stores.commands = RecoverCommands();
+  plan->stores.skips_at = real.loop().UnixNanos();
   std::fputs(offline::Describe(*plan).c_str(), stdout);
   if (plan->alone_already && !flags.yes) {
     std::fputs("Nothing was changed. If the directory is a copy, give --yes.\n", stdout);
@@ -462,8 +465,11 @@ int Recover(const FolderFlags& flags) {
           : "This member is a cluster of its own now. Start it without --initial-cluster, or with "
             "--initial-cluster-state=existing.\n",
       stdout);
-  std::fputs("Backups by the cluster's settings pause until you set backup-repository again.\n",
-             stdout);
+  std::fputs(offline::kNoteOnSkip, stdout);
+  std::fputs(
+      "Backups by the cluster's settings pause. The status warns until you set backup-repository "
+      "again, or remove it.\n",
+      stdout);
   std::fputs(place.c_str(), stdout);
   std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),
              stdout);
@@ -497,12 +503,18 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
                                   .check_hash = flags.check_hash,
                                   .bump_revision = flags.bump_revision,
                                   .identity = NewIdentity(config, real.env().executor.random()),
-                                  .folder = NewFolder(config)};
+                                  .folder = NewFolder(config),
+                                  .skips = flags.skips};
   logging::LogNames names;
   names.SetSelf(kNobody, config.name);
   const auto audit_log = logging::AuditLog::Open(config.log, UnixNow, names);
   if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
-  const Result<std::string> told = RunRestore(real, std::move(options), flags);
+  Result<std::string> told = RunRestore(real, std::move(options), flags);
+  // A witness gets no directory.
+  if (told.ok() && flags.skips && datadir::ReadIdentity(real.env().files, config.data_dir).ok()) {
+    const Status locked = offline::RequireSkips(real.env(), config.data_dir);
+    told = locked.ok() ? Result<std::string>(*told + offline::kNoteOnSkip) : locked;
+  }
   audit::Write(audit::Kind::kChange, {.service = "process",
                                       .call = "Restore",
                                       .user = "uid:" + std::to_string(::getuid()),

@@ -52,9 +52,8 @@ file of `cairn backup` from the standard input. See docs/operating/backup.md.)",
          {"skip-hash-check", "",
           "accept a snapshot with a wrong hash or none, such as a copy of etcd's member/snap/db"},
          {"bump-revision", "N",
-          "raise the revision by N, so that it does not go back for programs that know later ones; "
-          "needs --mark-compacted",
-          "0"},
+          "as in etcd, raise the revision by exactly N, with --mark-compacted unless N is 0; "
+          "default: revisions skip by the clock, so that no fencing token repeats"},
          {"mark-compacted", "",
           "mark older revisions as compacted, so that watchers read everything again; needs "
           "--bump-revision"},
@@ -127,7 +126,8 @@ Result<FolderFlags> ReadFolderFlags(const frontend::Invocation& call) {
 
 Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
                                       const membership::LookUp& look_up, config::Config* config) {
-  const int64_t bump = config::ParseInteger(call.Get("bump-revision")).value_or(-1);
+  const bool bumps = call.Has("bump-revision");
+  const int64_t bump = bumps ? config::ParseInteger(call.Get("bump-revision")).value_or(-1) : 0;
   if (bump < 0)
     return Invalid("--bump-revision=" + Quoted(call.Get("bump-revision")) +
                    " is not a whole number");
@@ -135,6 +135,7 @@ Result<RestoreFlags> ReadRestoreFlags(const frontend::Invocation& call,
     return Invalid("--bump-revision and --mark-compacted go together; give both or none");
   RestoreFlags flags{Join(call.operands, ""), !call.On("skip-hash-check"),
                      static_cast<uint64_t>(bump), call.Get("store")};
+  flags.skips = !bumps;
   if (Status s = CheckRepositoryFlags(call); !s.ok()) return s;
   if (flags.backup.empty() != call.Has("repository"))
     return Invalid("`cairn restore` needs FILE or --repository=PLACE, and only one of them");

@@ -35,6 +35,7 @@ struct RestoreFlags {
   std::optional<std::string> witness = {};
   std::optional<backup::Access> repository = {};
   std::vector<std::string> without = {};  // stores of that repository
+  bool skips = true;                      // by the clock; etcd's flag turns that off
 };
 
 // InvalidArgument: one line that says what to do.

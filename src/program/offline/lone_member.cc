@@ -17,6 +17,7 @@
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/witness/last_word.h"
 #include "src/program/offline/kept_state.h"
+#include "src/program/offline/skipping.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/command_tag.h"
 #include "src/replication/replica/conf_record.h"
@@ -136,6 +137,7 @@ std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
   }
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
   beginning.Change({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
+  for (const std::string& command : plan.stores.CommandsFor(kFirstGroup)) beginning.Do(command);
   if (plan.moves) beginning.Do(membership::UpdateCommand(self, plan.peer_urls));
   if (plan.stores.catalog.map.version() > 0) {
     std::string command;
@@ -248,7 +250,8 @@ struct Work {
   env::Env env;
   const OfflineFolder folder;
   LoneMemberPlan plan;  // holds the folder's lock
-  env::Routine<Status> rebuilding = Rebuild(env, folder, plan.found, plan.stores.rebuilt);
+  env::Routine<Status> rebuilding =
+      Rebuild(env, folder, plan.found, plan.stores.rebuilt, plan.stores.skips_at.has_value());
   std::unique_ptr<wal::Wal> log;
   absl::AnyInvocable<void(const Status&)> done;
 };
@@ -317,6 +320,13 @@ Status UpgradeLogBesideTables(env::Env env, const OfflineFolder& folder) {
   return wal::UpgradeIdentity(env.files, LogFolder(folder));
 }
 
+// It comes before the log changes.
+Status RenewLineage(const Work& work) {
+  const std::string& data_dir = work.folder.data_dir;
+  if (Status s = membership::RenewIdentity(work.env, data_dir + "/member"); !s.ok()) return s;
+  return work.plan.stores.skips_at ? RequireSkips(work.env, data_dir) : OkStatus();
+}
+
 // Ok: the new cluster's first entries are being written, and Finish follows.
 Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
   const env::Env env = work->env;
@@ -325,7 +335,7 @@ Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
   if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
     if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return s;
   }
-  if (Status s = membership::RenewIdentity(env, folder.data_dir + "/member"); !s.ok()) return s;
+  if (Status s = RenewLineage(*work); !s.ok()) return s;
   if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return s;
   wal::Options options;
   options.directory = LogFolder(folder);
@@ -361,13 +371,12 @@ Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
   return OkStatus();
 }
 
-// The caller's commands, by the groups that get them.
-std::map<GroupId, std::string> CommandsByGroup(const StoresPlan& stores) {
-  std::map<GroupId, std::string> commands;
-  for (const auto& [group, log] : stores.kept) {
-    const auto command = stores.commands.find(stores.catalog.map.Find(group)->kind);
-    if (command != stores.commands.end()) commands.emplace(group, command->second);
-  }
+// Has only groups that get some.
+std::map<GroupId, std::vector<std::string>> CommandsByGroup(const StoresPlan& stores) {
+  std::map<GroupId, std::vector<std::string>> commands = {
+      {kFirstGroup, stores.CommandsFor(kFirstGroup)}};
+  for (const auto& [group, log] : stores.kept) commands[group] = stores.CommandsFor(group);
+  std::erase_if(commands, [](const auto& each) { return each.second.empty(); });
   return commands;
 }
 
@@ -377,9 +386,8 @@ std::map<GroupId, std::string> CommandsByGroup(const StoresPlan& stores) {
 Status ContinueCluster(const std::shared_ptr<Work>& work) {
   const OfflineFolder& folder = work->folder;
   const LoneMemberPlan& plan = work->plan;
-  if (Status s = membership::RenewIdentity(work->env, folder.data_dir + "/member"); !s.ok())
-    return s;
-  const std::map<GroupId, std::string> commands = CommandsByGroup(plan.stores);
+  if (Status s = RenewLineage(*work); !s.ok()) return s;
+  const std::map<GroupId, std::vector<std::string>> commands = CommandsByGroup(plan.stores);
   if (commands.empty()) {
     Finish(work, OkStatus());
     return OkStatus();
@@ -392,14 +400,22 @@ Status ContinueCluster(const std::shared_ptr<Work>& work) {
   if (!log.ok()) return log.status();
   work->log = *std::move(log);
   BytesArena arena(0);
-  for (const auto& [group, command] : commands) {
-    const LogPlan& next = plan.stores.kept.at(group);
-    std::vector<raft::Entry> entries = {{next.term, next.keep.Next(), raft::EntryType::kNormal,
-                                         replica::TagCommand(arena, {}, command)}};
+  for (const auto& [group, own] : commands) {
+    const LogPlan* next = &plan;
+    const GroupInspection* found = &plan.found;
+    if (group != kFirstGroup) {
+      next = &plan.stores.kept.at(group);
+      found = &plan.found.copies.at(group);
+    }
+    std::vector<raft::Entry> entries;
+    entries.reserve(own.size());
+    for (const std::string& command : own) {
+      entries.push_back({next->term, next->keep.Next() + entries.size(), raft::EntryType::kNormal,
+                         replica::TagCommand(arena, {}, command)});
+    }
     // The last write is durable only after the others, and fails if one of them does.
     const bool last = group == commands.rbegin()->first;
-    AppendFirst(*work->log, group, plan.found.copies.at(group), next, plan.found.identity.self,
-                std::move(entries),
+    AppendFirst(*work->log, group, *found, *next, plan.found.identity.self, std::move(entries),
                 [last, weak = std::weak_ptr<Work>(work)](const Status& written) {
                   const auto w = weak.lock();
                   if (last && w != nullptr) Finish(w, written);
@@ -411,7 +427,11 @@ Status ContinueCluster(const std::shared_ptr<Work>& work) {
 std::string DescribeAlone(const LoneMemberPlan& plan) {
   const std::string alone = "This member is the only one already";
   if (CommandsByGroup(plan.stores).empty()) return alone + ": there is nothing to do.\n";
-  return alone + ". Its directory may be an old copy, so a recovery freezes its objects.\n";
+  const bool freezes = std::ranges::any_of(plan.stores.KeptKinds(), [&](const std::string& kind) {
+    return plan.stores.commands.contains(kind);
+  });
+  return alone + ". Its directory may be an old copy, so a recovery skips revisions" +
+         (freezes ? " and freezes its objects.\n" : ".\n");
 }
 
 }  // namespace

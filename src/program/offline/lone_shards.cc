@@ -68,6 +68,11 @@ class OpenCopies {
 
   const recovery::KeptRoot& root() const { return root_; }
   const recovery::Cut& cut() const { return cut_; }
+  int64_t newest() const {
+    int64_t revision = 0;
+    for (const auto& state : states_) revision = std::max(revision, state->store().revision());
+    return revision;
+  }
   // One shard at a time is also sorted on the disk.
   uint64_t room() const { return bytes_ + largest_; }
 
@@ -234,13 +239,19 @@ Status PlanRebuild(env::Env env, const OfflineFolder& folder, const Inspection& 
   return OkStatus();
 }
 
+int64_t NewestRevision(env::Env env, const OfflineFolder& folder, const Inspection& found,
+                       const RebuildPlan& plan) {
+  OpenCopies copies(env, folder, found, plan);
+  return copies.Open().ok() ? copies.newest() : 0;
+}
+
 env::Routine<Status> Rebuild(env::Env env, const OfflineFolder& folder, const Inspection& found,
-                             std::span<const RebuildPlan> plans) {
+                             std::span<const RebuildPlan> plans, bool skips) {
   const std::string groups = GroupsFolder(folder);
   std::vector<std::string> written;  // files beside the seeds
   for (const RebuildPlan& plan : plans) {
     // The folder's own kind of files makes no new sets.
-    recovery::Seeds seeds(env, member::RealFilesKind(), groups);
+    recovery::Seeds seeds(env, member::RealFilesKind(), groups, skips);
     Status made = BeginSeeds(env, folder, found, plan, seeds, &written);
     if (made.ok()) {
       made = co_await seeds.Finish();

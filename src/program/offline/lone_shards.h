@@ -37,9 +37,14 @@ struct RebuildPlan {
 Status PlanRebuild(env::Env env, const OfflineFolder& folder, const Inspection& found,
                    GroupId first, RebuildPlan* plan);
 
+// The highest revision in the copies of `plan`. 0: they cannot be read now. A skip then begins at the
+// root's revision, so that more revisions answer as compacted.
+int64_t NewestRevision(env::Env env, const OfflineFolder& folder, const Inspection& found,
+                       const RebuildPlan& plan);
+
 // Writes the seeds of the new groups, and the changes that are taken back. They count for nothing
-// until a map names them. After an error they are removed.
+// until a map names them. After an error they are removed. `skips`: the new roots skip by the clock.
 env::Routine<Status> Rebuild(env::Env env, const OfflineFolder& folder, const Inspection& found,
-                             std::span<const RebuildPlan> plans);
+                             std::span<const RebuildPlan> plans, bool skips);
 
 }  // namespace cairn::offline

@@ -5,9 +5,11 @@
 #include <set>
 #include <utility>
 
+#include "src/cluster/apply/skip.h"
 #include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/monitor/words.h"
+#include "src/program/offline/skipping.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/command_tag.h"
 #include "src/services/sharding/state/conversion.h"
@@ -86,6 +88,7 @@ class ShardedPlanner {
     RebuildPlan rebuild{root};
     if (FindCopies(&rebuild)) {
       Keep(root);
+      plan_->newest[root.group] = NewestRevision(env_, folder_, *found_, rebuild);
       return OkStatus();
     }
     if (skip) {
@@ -107,8 +110,7 @@ class ShardedPlanner {
       plain_again_.insert(root.began_in());
       plan_->sharded_kept += "  " + root.name + ": it becomes a plain store again, because " +
                              rebuild.hopeless +
-                             "\n    Writes to shards that have replaced its first one are LOST, "
-                             "and their revisions are used again.\n";
+                             "\n    Writes to shards that have replaced its first one are LOST.\n";
     } else if (!rebuild.hopeless.empty()) {
       plan_->sharded_lost += "  " + root.name + ": it is sharded, and " + rebuild.hopeless +
                              "; take another survivor, or create the store from a backup\n";
@@ -318,6 +320,19 @@ std::vector<std::string> StoresPlan::KeptKinds() const {
   return kinds;
 }
 
+std::vector<std::string> StoresPlan::CommandsFor(GroupId group) const {
+  const std::string kind =
+      group == kFirstGroup ? std::string(placement::kEtcdKind) : catalog.map.Find(group)->kind;
+  std::vector<std::string> all;
+  // It comes first, because a store for which an earlier skip is still due refuses all else.
+  if (skips_at && HasTokens(kind)) {
+    const int64_t from = newest.contains(group) ? newest.at(group) : 0;
+    all.push_back(apply::SkipCommand(*skips_at, /*only_if_due=*/false, from));
+  }
+  if (commands.contains(kind)) all.push_back(commands.at(kind));
+  return all;
+}
+
 std::string Describe(const StoresPlan& plan, const Inspection& found) {
   std::string kept = plan.sharded_kept, lost = plan.sharded_lost;
   for (const auto& [group, store] : plan.catalog.map.all()) {
@@ -362,16 +377,16 @@ void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& fou
   const SharedBytes change =
       raft::conf_change::Encode({alone, {{raft::ConfChangeKind::kAddVoter, self}}, {}});
   BytesArena arena(0);
-  // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
-  std::map<std::string, std::string> commands = plan.commands;
-  commands.emplace(placement::kEtcdKind, sharding::ThawCommand(plan.agreed));
   for (const auto& [group, next] : plan.kept) {
     std::vector<raft::Entry> entries = {
         {next.term, next.keep.Next(), raft::EntryType::kConfChange, change}};
-    const auto command = commands.find(plan.catalog.map.Find(group)->kind);
-    if (command != commands.end()) {
+    std::vector<std::string> commands = plan.CommandsFor(group);
+    // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
+    if (plan.catalog.map.Find(group)->kind == placement::kEtcdKind)
+      commands.push_back(sharding::ThawCommand(plan.agreed));
+    for (const std::string& command : commands) {
       entries.push_back({next.term, entries.back().index.Next(), raft::EntryType::kNormal,
-                         replica::TagCommand(arena, {}, command->second)});
+                         replica::TagCommand(arena, {}, command)});
     }
     AppendFirst(log, group, found.copies.at(group), next, self, std::move(entries),
                 background::LogFailure("recover a store", plan.catalog.map.Find(group)->name));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,9 +41,14 @@ struct StoresPlan {
   std::string sharded_kept, sharded_waiting, sharded_lost;
   // By kind: a command that such a store applies before any new one. The caller may set this.
   std::map<std::string, std::string> commands;
-  version::Version agreed = version::kFirst;  // no new entry may have a later format
+  version::Version agreed = version::kFirst;  // no new entry but a skip may have a later format
+  // The caller may set this to the clock's nanoseconds. Stores with fencing tokens then skip.
+  std::optional<int64_t> skips_at;
+  std::map<GroupId, int64_t> newest;  // of each root that is kept: its store's highest revision
 
   std::vector<std::string> KeptKinds() const;
+  // What a kept group, or the first one, applies before any new command.
+  std::vector<std::string> CommandsFor(GroupId group) const;
 };
 
 // `applied` is the map in the default store's state, after all but `unapplied` of the entries that are

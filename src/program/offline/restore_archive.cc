@@ -10,10 +10,12 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/apply/skip.h"
 #include "src/cluster/archive/parts.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/version/versions.h"
+#include "src/program/offline/skipping.h"
 #include "src/services/etcd/restore/without_keys.h"
 #include "src/store/auth/records.h"
 #include "src/store/mvcc/files/files_home.h"
@@ -131,7 +133,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
         Join({std::string(kArchiveSalt), std::to_string(reader_->checksum()),
               std::to_string(options_.bump_revision), archive_.store, restored_.witness},
              ",") +
-        (closing_root_ ? ",closed" : "");
+        (closing_root_ ? ",closed" : "") + (options_.skips ? ",skips" : "");
     member_.Finish([this](mvcc::Store& store) { WriteCluster(store); }, groups_, origin,
                    [this](const Status& status) { Finish(status); });
     return OkStatus();
@@ -212,10 +214,16 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     const bool sharded = store.kind() == placement::kShardedKind;
     return WriteGroup(sharded ? map_.last_group() : group, [&](mvcc::SortedFiles& files) {
       auto state = archive::LoadState(*reader_, files, bump);
-      if (!state.ok() || !sharded) return state;
+      if (!state.ok()) return state;
+      const auto mark = [&](mvcc::SortedFiles& set) {
+        const Status marked =
+            options_.skips && HasTokens(store.kind()) ? apply::MarkSkipDue(set) : OkStatus();
+        return marked.ok() ? state : marked;
+      };
+      if (!sharded) return mark(files);
       return WriteGroup(group, [&](mvcc::SortedFiles& root) {
         const Status copied = etcd::restore::CopyWithoutKeys(files, root);
-        return copied.ok() ? state : copied;
+        return copied.ok() ? mark(root) : copied;
       });
     });
   }
@@ -248,6 +256,7 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     const auth::State auth_state = saved_auth ? auth::DecodeState(*saved_auth) : auth::State();
     mvcc::WriteTxn& txn = store.Begin({Term(1), store.applied().index.Next()});
     if (closing_root_ && !auth_state.enabled) KeepRoot(*closing_root_, auth_state, txn);
+    if (options_.skips) txn.SetSystem(mvcc::kSkipDueRecord, "");
     versions.Agree(txn, speaks.highest);
     for (const auto& [id, count] : copies_) version::Versions::Publish(txn, id, speaks);
     CHECK(placement::MapRecords(store).Apply(placement::Replace{map_}, cluster, txn).ok());

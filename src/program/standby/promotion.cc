@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/apply/skip.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/standby/files_feed.h"
 #include "src/program/standby/marks.h"
@@ -166,6 +167,7 @@ Status SiteJob::MakePlan(const backup::Manifest& manifest) {
   plan.term = Term(view_.term.value + 1);
   plan.planned = next.planned;
   plan.takeovers = next.takeovers;
+  plan.skips = !next.planned && view_.format >= apply::kSkips.value;
   plan.map = placement::EncodeMap(MapOf(manifest, view_.members, view_.has_files));
   plan.records = view_.own_records;
   plan.records[std::string(apply::kSettingsKey)] = codec::Encode(

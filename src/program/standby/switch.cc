@@ -7,6 +7,7 @@
 
 #include "src/base/file_fields.h"
 #include "src/base/log.h"
+#include "src/cluster/apply/skip.h"
 #include "src/cluster/datadir/identity.h"
 #include "src/cluster/member/group_member.h"
 #include "src/cluster/member/groups/catalog.h"
@@ -17,6 +18,7 @@
 #include "src/cluster/trust/record.h"
 #include "src/objects/ledger/following.h"
 #include "src/objects/node/store_kind.h"
+#include "src/program/offline/skipping.h"
 #include "src/program/standby/stage.h"
 #include "src/replication/replica/command_tag.h"
 #include "src/replication/replica/conf_record.h"
@@ -163,7 +165,9 @@ class Switching {
     logs_[store.owner] = {point->applied};
     if (Status s = env::RemoveTree(files_, StoreFolder(folder_, store.owner)); !s.ok()) return s;
     const auto root = OpenSet(store.owner);
-    return root.ok() ? etcd::restore::CopyWithoutKeys(**set, **root) : root.status();
+    if (!root.ok()) return root.status();
+    if (Status s = etcd::restore::CopyWithoutKeys(**set, **root); !s.ok()) return s;
+    return plan_.skips ? apply::MarkSkipDue(**root) : OkStatus();
   }
 
   // One batch makes a staged store a group's state. It removes the label, so it counts only once.
@@ -205,6 +209,8 @@ class Switching {
     for (cursor->Seek(alarms); cursor->Valid() && cursor->key().starts_with(alarms); cursor->Next())
       records[std::string(cursor->key())] = std::nullopt;
     if (Status s = cursor->status(); !s.ok()) return s;
+    if (plan_.skips && offline::HasTokens(store.kind))
+      records[SystemKey(mvcc::kSkipDueRecord)] = "";
     if (store.group != kFirstGroup) return records;
     records[SystemKey(trust::kRecordName)] = std::nullopt;
     for (const auto& [name, value] : plan_.records) records[SystemKey(name)] = value;
@@ -221,6 +227,8 @@ class Switching {
     if (plan_.planned) skipped = store.is_shard() ? kSkippedNumbers : 0;
     point.applied = {plan_.term,
                      LogIndex(point.applied.index.value + static_cast<uint64_t>(skipped) + 1)};
+    // More than the clock's skip could put the store ahead of a later restore.
+    if (plan_.skips && (store.is_shard() || offline::HasTokens(store.kind))) return point;
     point.revision += skipped;
     // A watcher that has seen lost writes must read everything again. But a volume needs its past to
     // undo an open upload, and its programs notice the loss by the ids of commits.

@@ -27,9 +27,11 @@ struct SwitchPlan {
   std::map<std::string, std::string> records;  // of the first group: those about this cluster
   // Of the sealed store `files`. The indexes of its replicas differ, so all take this one.
   uint64_t files_index = 0;
+  bool skips = false;  // stores with fencing tokens skip by the clock (src/cluster/apply/skip.h)
 };
 void Fields(auto& io, Is<SwitchPlan> auto& v) {
   io(v.term, v.planned, v.takeovers, v.map, v.records, v.files_index);
+  io.Tail(v.skips, v.skips);
 }
 
 // The stage is complete, and must not change any more. `plan` is an encoded SwitchPlan.

@@ -6,11 +6,14 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
+#include <vector>
 
 #include "src/base/check.h"
 #include "src/base/status.h"
 #include "src/raft/types.h"
 #include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/skips.h"
 
 namespace cairn::mvcc {
 
@@ -66,8 +69,14 @@ class AppliedPoint {
     if (revision > newest) return FutureRevision();
     if (revision <= 0) revision = newest;
     if (revision < point_.compacted_revision) return RevisionIsCompacted();
+    // A compaction may name a skipped revision, and copies of the store begin by reading there.
+    if (revision < newest && revision > point_.compacted_revision &&
+        EndOfSkip(skips_, revision) != 0)
+      return RevisionIsCompacted();
     return revision;
   }
+  // Takes the value of kSkipsRecord.
+  void SetSkips(std::string_view record) { skips_ = DecodeSkips(record); }
 
   // Returns the errors of WriteTxn::Compact.
   Status CheckCompaction(int64_t revision, int64_t current) const {
@@ -88,6 +97,7 @@ class AppliedPoint {
   }
 
   DurablePoint point_;
+  std::vector<mvcc::Skip> skips_;
   bool open_ = false, in_batch_ = false;
   raft::EntryId open_entry_;
 };

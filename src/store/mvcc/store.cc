@@ -222,6 +222,7 @@ Status StoreImpl::Load(LatestState latest, LatestFromVersions* rebuild) {
   if (Status s = system_.Load(*files_); !s.ok()) return s;
   if (Status s = marks_.Load(*files_); !s.ok()) return s;
   applied_.Restore(found->value_or(DurablePoint()));
+  applied_.SetSkips(system_.Get(kSkipsRecord).value_or(""));
   flusher_.StartAt(applied_.entry());
   memory_.Start(applied_.revision(), latest);
   sealer_.Start();

@@ -290,6 +290,7 @@ Status Txn::DeleteHeldKey(const HeldKey& held, uint64_t hash) {
 void Txn::SetSystem(std::string_view key, std::string_view value) {
   CheckOpen();
   store_.system.Set(key, value);
+  if (key == kSkipsRecord) store_.applied.SetSkips(value);
 }
 
 void Txn::EraseSystem(std::string_view key) {

@@ -33,8 +33,9 @@ class FilledMember {
 
   Status Check() { return member_.Check(); }
   void Begin(Done done);
-  // These two are valid from the end of Begin until Finish.
+  // These are valid from the end of Begin until Finish.
   History& history() { return *history_; }
+  mvcc::SortedFiles& files() { return member_.files(); }
   std::string ScratchPath() const { return member_.ScratchPath(); }
   // `point` comes from History::Finish.
   void Finish(const BackupRecords& records, const mvcc::DurablePoint& point,

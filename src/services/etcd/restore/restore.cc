@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/cluster/apply/skip.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/freezer.h"
 
@@ -41,7 +42,8 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
     records_ = *std::move(records);
     was_frozen_ = DropFreeze(&records_.alarms);
     const auto hash = backup_->Hash(kOriginSalt);
-    if (hash.ok()) origin_ = *hash + std::to_string(options_.bump_revision);
+    if (hash.ok())
+      origin_ = *hash + std::to_string(options_.bump_revision) + (options_.skips ? ",skips" : "");
     return hash.status();
   }
 
@@ -52,6 +54,8 @@ class Restoring : public std::enable_shared_from_this<Restoring> {
     }
     const auto point = history.Finish(records_, options_.bump_revision);
     if (!point.ok()) return backup_->Explain(point.status());
+    if (Status s = options_.skips ? apply::MarkSkipDue(member_.files()) : OkStatus(); !s.ok())
+      return s;
     member_.Finish(records_, *point, origin_, [this](const Status& status) { Finish(status); });
     return OkStatus();
   }

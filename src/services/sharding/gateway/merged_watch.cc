@@ -105,6 +105,9 @@ void MergedWatch::OpenInner(const Now& now) {
   if (next_ == 0 || (begun_ != 0 && MUTATION("shard-watch-resumes-at-now")))
     next_ = now.revision + 1;
   if (opened_at_ == 0) opened_at_ = now.revision;
+  // The shards still say whether the caller may ask. The watch ends when all have begun.
+  if (const int64_t end = mvcc::EndOfSkipForWatch(now.skips, next_))
+    compacted_ = std::max(end, now.compacted);
   const mvcc::KeyRange keys{spec_.key, spec_.range_end};
   for (const Shard& shard : now.list->Owners(keys)) {
     std::string request;

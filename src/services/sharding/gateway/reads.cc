@@ -4,6 +4,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/proto.h"
+#include "src/cluster/apply/skip.h"
 #include "src/services/etcd/api/calls/sliced_answer.h"
 #include "src/services/etcd/api/kv/validate.h"
 #include "src/services/frontend/etcd/errors.h"
@@ -51,6 +52,13 @@ class RangeCall final : public CallJob, public PacedRead::Client {
     if (paced_ != nullptr) paced_->OnDrained();
   }
 
+  // `newest` is the revision of the copy that has answered. Only the root knows what was skipped.
+  bool MustAskRoot(int64_t newest) const {
+    const bool may_be_skipped =
+        newest >= apply::kLeastClockToken && request_.revision > 0 && request_.revision < newest;
+    return newest < least_ || (alone_ && may_be_skipped);
+  }
+
   // A copy that answers alone may be too old, also for the caller's permissions. So it has one try.
   void Try() override {
     const std::shared_ptr<const ShardList>& list = context().store.list();
@@ -66,6 +74,8 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   void OnNow(const Result<Now>& now) {
     if (!now.ok()) return TryAgain(now.status());
     if (now->list->version == context().store.list()->version) context().own_writes.Narrow(*now);
+    if (mvcc::EndOfSkip(now->skips, request_.revision) != 0)
+      return Fail(etcd::EtcdError(Reason::kCompacted));
     future_ = request_.revision > now->revision;
     if (Wanted()) Read(*now);
   }
@@ -110,7 +120,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
   }
   void OnRead(const Result<RangeRead::Totals>& totals) {
     if (!totals.ok()) return OnFailure(totals.status());
-    if (totals->revision < least_) return TryAgain(Refuse(Refusal::kStale));
+    if (MustAskRoot(totals->revision)) return TryAgain(Refuse(Refusal::kStale));
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
     if (newest_) revision_ = std::max(revision_, totals->revision);
     end_.clear();
@@ -172,7 +182,7 @@ class RangeCall final : public CallJob, public PacedRead::Client {
     if (!reply.ok()) return OnFailure(reply.status());
     if (future_) return Fail(etcd::EtcdError(Reason::kFutureRevision));
     const Headed answer = SplitHeader(*reply);
-    if (answer.revision < least_) return TryAgain(Refuse(Refusal::kStale));
+    if (MustAskRoot(answer.revision)) return TryAgain(Refuse(Refusal::kStale));
     queued_ = !HasRoom(answer.rest.size());
     if (queued_) return;
     Reply(context().Answer(std::max(revision_, answer.revision), answer.rest), /*wrote=*/false);
@@ -232,6 +242,8 @@ class RangeStreamCall final : public StreamJob, public PacedRead::Client {
   void OnNow(const Result<Now>& now) {
     if (!now.ok()) return OnSent(now.status());
     if (request_.revision > now->revision) return End(etcd::EtcdError(Reason::kFutureRevision));
+    if (mvcc::EndOfSkip(now->skips, request_.revision) != 0)
+      return End(etcd::EtcdError(Reason::kCompacted));
     revision_ = now->revision;
     etcd::RangeRequest request = request_;
     if (request.revision <= 0) request.revision = revision_;

@@ -131,6 +131,10 @@ Status Replay::CheckRevisions() const {
     const int64_t revision = std::max<int64_t>(step.range->revision, 1);
     if (revision > spec_.past.after) return etcd::EtcdError(Reason::kFutureRevision);
     if (revision < spec_.now->compacted) return etcd::EtcdError(Reason::kCompacted);
+    // A transaction that writes is committed by now, so an error would mislead its client.
+    if (mvcc::EndOfSkip(spec_.now->skips, revision) != 0 &&
+        std::ranges::all_of(steps_, [](const Step& each) { return each.range != nullptr; }))
+      return etcd::EtcdError(Reason::kCompacted);
   }
   return OkStatus();
 }

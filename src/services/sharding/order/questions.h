@@ -56,10 +56,12 @@ struct NowAnswer {
   std::vector<int64_t> items;
   bool knows_leases = false;  // only `lease_shards` may have keys of the leases
   std::vector<GroupId> lease_shards = {};
+  std::string_view skips = {};  // the root's mvcc::kSkipsRecord
 };
 void Fields(auto& io, Is<NowAnswer> auto& v) {
   io(v.revision, v.users_changed, v.compacted, v.list, v.items);
-  io.Tail(v.knows_leases, v.knows_leases, v.lease_shards);
+  io.Tail(v.knows_leases || !v.skips.empty(), v.knows_leases, v.lease_shards);
+  io.Tail(!v.skips.empty(), v.skips);
   io.SkipRest();
 }
 

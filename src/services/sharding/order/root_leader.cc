@@ -13,7 +13,9 @@
 namespace cairn::sharding {
 namespace {
 
-constexpr int64_t kBlockRevisions = 1 << 24;
+// Each election wastes the rest of a block. After a restore, that must not carry the revisions past
+// the clock, which gains a million a second (src/cluster/apply/skip.h).
+constexpr int64_t kBlockRevisions = 1 << 20;
 constexpr size_t kMostItemBytes = 1 << 20;  // in one answer
 constexpr int kTicksInElectionTimeout = 4;
 // In a closed cluster, a new store gets its shards at the first tick after its users have come.
@@ -298,6 +300,8 @@ void RootLeader::AnswerNow(Question& question) {
     answer.knows_leases = true;
     answer.lease_shards = *std::move(shards);
   }
+  const std::string skips = group_.store().System(mvcc::kSkipsRecord).value_or("");
+  answer.skips = skips;
   question.reply.Send(codec::Encode(answer));
 }
 

@@ -21,6 +21,7 @@
 #include "src/env/time.h"
 #include "src/services/sharding/order/calls.h"
 #include "src/services/sharding/state/shards.h"
+#include "src/store/mvcc/skips.h"
 
 namespace cairn::sharding {
 
@@ -34,6 +35,7 @@ struct Now {
   std::vector<int64_t> items;             // for each shard of the list: its last item so far
   // After AskAboutLeases: the shards that may have keys of them, sorted. Nothing: all may.
   std::optional<std::vector<GroupId>> lease_shards = {};
+  std::vector<mvcc::Skip> skips = {};  // the root has skipped these after going back
 
   // 0: the shard is not in the list.
   int64_t ItemOf(GroupId shard) const;

@@ -107,7 +107,8 @@ Result<Now> StoreClient::NowOf(const Result<std::string_view>& answer,
              now->compacted,
              std::move(known),
              std::move(now->items),
-             now->knows_leases ? std::optional(std::move(now->lease_shards)) : std::nullopt};
+             now->knows_leases ? std::optional(std::move(now->lease_shards)) : std::nullopt,
+             mvcc::DecodeSkips(now->skips)};
 }
 
 }  // namespace cairn::sharding

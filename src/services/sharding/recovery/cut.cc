@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "src/base/quoted.h"
+#include "src/cluster/apply/skip.h"
 
 namespace cairn::sharding::recovery {
 namespace {
@@ -41,7 +42,9 @@ class CutSearch {
     for (const KeptShard& shard : shards_)
       cut_.revision = std::max(cut_.revision, shard.store->revision());
     cut_.complete = cut_.revision;
-    cut_.next = std::max(cut_.revision, root_.machine->reserved()) + kLeap;
+    cut_.next = std::max(cut_.revision, root_.machine->reserved());
+    // The new root also skips to the clock, so it must not get ahead of that.
+    if (cut_.next < apply::kLeastClockToken) cut_.next += kLeap;
     InspectRoot();
     FindSettings();
     for (const Shard& listed : list_.shards) {

@@ -16,6 +16,7 @@
 #include "src/services/sharding/reshard/old_versions.h"
 #include "src/services/sharding/state/import.h"
 #include "src/store/mvcc/files/files_home.h"
+#include "src/store/mvcc/skips.h"
 
 namespace cairn::sharding::recovery {
 namespace {
@@ -92,8 +93,8 @@ std::vector<placement::StoreRecord> NewRecords(const placement::StoreRecord& old
   return records;
 }
 
-Seeds::Seeds(env::Env env, member::FilesKind kind, std::string groups)
-    : env_(env), kind_(std::move(kind)), groups_(std::move(groups)) {}
+Seeds::Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips)
+    : env_(env), kind_(std::move(kind)), groups_(std::move(groups)), skips_(skips) {}
 
 // The shards get the users and alarms with their first item.
 Status Seeds::Begin(const KeptRoot& root, const Cut& cut,
@@ -102,6 +103,11 @@ Status Seeds::Begin(const KeptRoot& root, const Cut& cut,
   Seed head{member::SeedFolder(groups_, records.front().seed),
             reshard::RecordsOfRoot(*cut.settings, *root.lessor)};
   reshard::SortLeases(&head.records.backup);
+  if (skips_) {
+    head.records.settings.emplace_back(mvcc::kSkipDueRecord, codec::Encode(cut.revision));
+    if (const auto earlier = root.store->System(mvcc::kSkipsRecord))
+      head.records.settings.emplace_back(mvcc::kSkipsRecord, *earlier);
+  }
   root.machine->requests().Export(0, mvcc::AnyKey, SIZE_MAX, &head.records.requests);
   for (const Cut::Piece& piece : cut.pieces) {
     records = records.subspan(1);

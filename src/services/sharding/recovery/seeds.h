@@ -24,8 +24,8 @@ std::vector<placement::StoreRecord> NewRecords(const placement::StoreRecord& old
 
 class Seeds {
  public:
-  // `groups` is the GroupsFolder.
-  Seeds(env::Env env, member::FilesKind kind, std::string groups);
+  // `groups` is the GroupsFolder. `skips`: the new root begins with a skip by the clock.
+  Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips);
 
   // Writes the keys, over what an earlier try has left. It blocks. `records` are the NewRecords.
   Status Begin(const KeptRoot& root, const Cut& cut,
@@ -47,6 +47,7 @@ class Seeds {
   const env::Env env_;
   const member::FilesKind kind_;
   const std::string groups_;
+  const bool skips_;
   std::vector<Seed> seeds_;
 };
 

@@ -6,6 +6,7 @@
 #include "src/base/mutation.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/zookeeper/api/authentication.h"
+#include "src/services/zookeeper/machine/skipped_zxids.h"
 #include "src/store/auth/login/digest.h"
 #include "src/store/lease/query.h"
 
@@ -61,6 +62,10 @@ void Session::AwaitZxid(int64_t seen) {
 }
 
 void Session::Propose() {
+  // The client has seen writes that a recovery has lost. It may believe that it holds a lock.
+  if (kind_ == CommandKind::kAttach &&
+      WasSkipped(service_.copy.machine.store(), connection_.facts().last_zxid))
+    return Respond(/*timeout_ms=*/0);
   service_.copy.replica.Propose(Encode(kind_, command_), Deadline(),
                                 lifetime_.Guard([this, proposed = service_.executor.BootTime()](
                                                     const Result<std::string>& reply) {

@@ -5,7 +5,9 @@
 
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
+#include "src/cluster/apply/skip.h"
 #include "src/services/zookeeper/machine/requests_job.h"
+#include "src/services/zookeeper/machine/skipped_zxids.h"
 #include "src/services/zookeeper/tree/path.h"
 #include "src/store/lease/entries.h"
 
@@ -59,6 +61,16 @@ class SweepJob final : public Job {
   size_t next_ = 0;
 };
 
+Result<std::string> SkipZxids(apply::Context& context, std::string_view body, int64_t last,
+                              State& state) {
+  const Result<int64_t> to = apply::ApplySkip(context, body, last, kSkippedZxidsRecord);
+  if (!to.ok()) return to.status();
+  state.tree.txn().Begin(context.txn());
+  state.numbers.tree.zxid_base += *to - last;
+  state.EndEntry(context);
+  return std::string();
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor& lessor,
@@ -71,6 +83,7 @@ Result<std::unique_ptr<Machine>> Machine::Open(mvcc::Store& store, lease::Lessor
 
 Result<std::string> Machine::Apply(apply::Context& context, command::Kind kind,
                                    std::string_view body) {
+  if (kind == apply::kSkipCommand) return SkipZxids(context, body, zxid(), state_);
   const auto own = static_cast<CommandKind>(kind);
   const bool expiry = kind == command::Kind::kLeaseExpire;
   if (!expiry && (own < CommandKind::kStart || own > CommandKind::kServer)) {

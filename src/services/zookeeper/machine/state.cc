@@ -6,6 +6,7 @@
 
 #include "src/base/fields.h"
 #include "src/base/wire.h"
+#include "src/cluster/apply/skip.h"
 #include "src/services/zookeeper/machine/saved_record.h"
 
 namespace cairn::zookeeper {
@@ -15,7 +16,8 @@ constexpr std::string_view kNumbersRecord = "zk/numbers";
 constexpr std::string_view kEnsembleRecord = "zk/ensemble";
 // A key of etcd's takes about as long as this many of RecordTxn's units.
 constexpr size_t kWorkForAKey = 6;
-// More zxids than a cluster uses between a backup and its restore.
+// More zxids than a cluster uses between a backup and its restore. Release 0.5.0 relies on this. But
+// a tree that has skipped by the clock must not get ahead of it.
 constexpr uint64_t kZxidsSkippedByRestore = uint64_t{1} << 42;
 
 }  // namespace
@@ -28,7 +30,9 @@ std::string SavedRecord(std::string_view name, std::string_view value) {
   if (name == kNumbersRecord) {
     WireReader r(value);
     std::string record;
-    WireWriter(&record).Varint(r.Varint() + kZxidsSkippedByRestore);
+    const uint64_t base = r.Varint();
+    WireWriter(&record).Varint(base < apply::kLeastClockToken ? base + kZxidsSkippedByRestore
+                                                              : base);
     return record.append(r.rest());
   }
   Ensemble ensemble;

@@ -36,6 +36,8 @@ class Slab {
     free_.push_back(i);
   }
   size_t size() const { return used_ - free_.size(); }
+  // All numbers are below this. Those that are not in use have a T().
+  uint32_t end() const { return used_; }
 
  private:
   static constexpr uint32_t kBlock = 256;

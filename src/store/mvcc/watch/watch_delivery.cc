@@ -1,9 +1,13 @@
 // The part of WatchHub that reads changes and hands them out.
 #include <algorithm>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "src/base/check.h"
 #include "src/base/mutation.h"
+#include "src/store/mvcc/skips.h"
 #include "src/store/mvcc/watch/watch_hub.h"
 
 namespace cairn::mvcc {
@@ -101,7 +105,7 @@ void WatchHub::Give(WatchPass& pass, uint32_t watch, Budget& budget) {
       events_ += events->size();
       Charge(budget, *events);
       if (&pass == &live_) ++live_given_;
-      w.flags &= static_cast<uint8_t>(~kQuiet);
+      w.flags &= 63 & ~kQuiet;
       return;
     }
     if (s.receiver == nullptr) return;  // closed meanwhile
@@ -110,7 +114,28 @@ void WatchHub::Give(WatchPass& pass, uint32_t watch, Budget& budget) {
   Park(watch, MUTATION("watch-full-loses") ? pass.revision() + 1 : pass.first_revision());
 }
 
+void WatchHub::EndAsCompacted(uint32_t watch, int64_t revision) {
+  const int64_t id = IdOf(watch);
+  const Stream& s = streams_[watches_[watch].stream];
+  RemoveWatch(watch);
+  if (s.receiver != nullptr) s.receiver->OnCompacted(id, revision);
+}
+
 // ---- Watches that are up to date
+
+// A client may return from the lost revisions before this member has applied the skip. Its watch
+// then seems to begin in the future. Join finds those that come later.
+void WatchHub::EndSkippedWatches() {
+  const std::optional<std::string> record = store_.System(kSkipsRecord);
+  if (!record) return;
+  const std::vector<Skip> skips = DecodeSkips(*record);
+  if (skips.empty() || skips.back().to <= position_) return;
+  for (uint32_t watch = 0; watch < watches_.end(); ++watch) {
+    const Watch& w = watches_[watch];
+    if (w.stream == kNone || w.place != WatchPlace::kSynced) continue;
+    if (const int64_t end = EndOfSkipForWatch(skips, w.next())) EndAsCompacted(watch, end);
+  }
+}
 
 // Deliver for the synced watches.
 bool WatchHub::DeliverLive(Budget& budget) {
@@ -147,7 +172,10 @@ bool WatchHub::RunLive(Budget& budget) {
     if (resting_) return false;
     const env::Time now = executor_.NowExact();
     if (budget.steps == 0 || now > budget.until) return false;
-    if (!live_.gathering()) live_began_ = now;
+    if (!live_.gathering()) {
+      live_began_ = now;
+      EndSkippedWatches();
+    }
     const Gathered gathered = Collect(live_, WatchIndex::kUpToDate, position_ + 1, budget);
     if (gathered == Gathered::kFailed) return false;
     // No watch gets a part of a revision that is being gathered. One that wants it from now on is
@@ -185,7 +213,7 @@ void WatchHub::StartCohorts() {
     cohort.active = true;
     cohort.next = (start_lowest_ ? *waiting_.begin() : *waiting_.rbegin()).first;
     start_lowest_ = !start_lowest_;
-    // The first member, so that the cohort is not empty. The others follow in RunCohort.
+    // The first member, because an empty cohort ends. The others follow in RunCohort.
     Join(waiting_.lower_bound({cohort.next, 0})->second,
          static_cast<size_t>(&cohort - cohorts_.data()));
   }
@@ -193,9 +221,13 @@ void WatchHub::StartCohorts() {
 
 void WatchHub::Join(uint32_t watch, size_t cohort) {
   Watch& w = watches_[watch];
+  if (const std::optional<std::string> record = store_.System(kSkipsRecord)) {
+    if (const int64_t end = EndOfSkipForWatch(DecodeSkips(*record), w.next()))
+      return EndAsCompacted(watch, std::max(end, store_.compacted_revision()));
+  }
   LeavePlace(watch);
   w.place = WatchPlace::kMember;
-  w.cohort = static_cast<uint8_t>(cohort) & 63;
+  w.cohort = static_cast<uint8_t>(cohort) & 7;
   cohorts_[cohort].members.push_back(watch);
   ++cohorts_[cohort].size;
 }
@@ -240,10 +272,7 @@ bool WatchHub::EndCohort(size_t number, Budget& budget, int64_t compacted) {
       LeavePlace(watch);
       Wait(watch);
     } else {
-      const int64_t id = IdOf(watch);
-      const Stream& s = streams_[w.stream];
-      RemoveWatch(watch);
-      if (s.receiver != nullptr) s.receiver->OnCompacted(id, compacted);
+      EndAsCompacted(watch, compacted);
     }
   }
   CHECK_EQ(cohort.size, 0u);

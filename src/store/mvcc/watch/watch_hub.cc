@@ -77,9 +77,10 @@ Result<int64_t> WatchHub::Create(WatchStreamId stream, const WatchSpec& spec) {
   SetId(watch, id);
   w.stream = stream.value;
   w.set_next(spec.start_revision > 0 ? spec.start_revision : store_.revision() + 1);
-  w.flags = static_cast<uint8_t>((spec.no_put ? kNoPut : 0) | (spec.no_delete ? kNoDelete : 0) |
-                                 (spec.prev_kv ? kPrevKv : 0) | (spec.fragment ? kFragment : 0) |
-                                 (spec.progress ? kProgress : 0) | kQuiet);
+  const auto flags = static_cast<uint8_t>(
+      (spec.no_put ? kNoPut : 0) | (spec.no_delete ? kNoDelete : 0) | (spec.prev_kv ? kPrevKv : 0) |
+      (spec.fragment ? kFragment : 0) | (spec.progress ? kProgress : 0) | kQuiet);
+  w.flags = flags & 63;
   s.ids.Insert(Ids(), watch);
   s.last_start = std::max(s.last_start, spec.start_revision);
   if (w.next() > position_ && w.next() >= store_.compacted_revision()) {

@@ -187,7 +187,7 @@ class WatchHub {
 
  private:
   static constexpr int32_t kLongId = INT32_MIN;  // Watch::id if the real one is in long_ids_
-  static constexpr size_t kMostCohorts = 64;     // the most that Watch::cohort can hold
+  static constexpr size_t kMostCohorts = 8;      // the most that Watch::cohort can hold
   enum Flag : uint8_t {
     kNoPut = 1,
     kNoDelete = 2,
@@ -250,6 +250,8 @@ class WatchHub {
   void RunTurn();
   bool Spent(Budget& budget) const;
   void Charge(Budget& budget, std::span<const std::string_view> events) const;
+  void EndAsCompacted(uint32_t watch, int64_t revision);
+  void EndSkippedWatches();
   bool RunLive(Budget& budget);
   bool DeliverLive(Budget& budget);
   void Rest();

@@ -36,21 +36,21 @@ enum class WatchPlace : uint8_t {
 
 struct Watch {
   // No store reaches this revision. A watch that starts there or above is given nothing.
-  static constexpr int64_t kGreatestNext = (int64_t{1} << 48) - 1;
+  static constexpr int64_t kGreatestNext = (int64_t{1} << 53) - 1;
   // The watch is given nothing below this revision.
   int64_t next() const { return int64_t{next_high} << 32 | next_low; }
   void set_next(int64_t revision) {
     revision = std::min(revision, kGreatestNext);
     next_low = static_cast<uint32_t>(revision);
-    next_high = static_cast<uint16_t>(revision >> 32);
+    next_high = static_cast<uint32_t>(revision >> 32) & uint32_t{kGreatestNext >> 32};
   }
 
   uint32_t next_low = 0;
-  uint16_t next_high = 0;
-  uint8_t flags = 0;  // for the hub's use
+  uint32_t next_high : 21 = 0;
+  uint8_t cohort : 3 = 0;  // its cohort, if kMember
+  uint8_t flags : 6 = 0;   // for the hub's use
   WatchPlace place : 2 = WatchPlace::kSynced;
-  uint8_t cohort : 6 = 0;  // its cohort, if kMember
-  int32_t id = 0;          // the client's name for it, unique on its stream; or the hub's kLongId
+  int32_t id = 0;  // the client's name for it, unique on its stream; or the hub's kLongId
   uint32_t stream = kNone;
   uint32_t target = kNone;
   uint32_t before = kNone, after = kNone;  // in its target's list
