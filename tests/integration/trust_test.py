@@ -88,10 +88,11 @@ class Machine:
         self.must("openssl", "req", "-x509", *own, "-subj", f"/CN={name}", "-CA", self.pki / f"{authority}.pem",
                   "-CAkey", self.pki / f"{authority}.key", "-out", f"{pair}.pem")
 
-    def post(self, path: str, request: dict, token: str = "") -> dict:
+    def post(self, path: str, request: dict, token: str = "", store: str = "default") -> dict:
         """A call of the JSON gateway, without a certificate."""
-        return json.loads(self.must("curl", "-sS", "--cacert", self.pki / "ca.pem", f"-HAuthorization:{token}", "-d",
-                                    json.dumps(request), f"https://{self.address}:2379/v3/{path}"))
+        return json.loads(self.must("curl", "-sS", "--cacert", self.pki / "ca.pem", f"-HAuthorization:{token}",
+                                    f"-Hcairn-store:{store}", "-d", json.dumps(request),
+                                    f"https://{self.address}:2379/v3/{path}"))
 
     def peer_connections(self) -> set[str]:
         """The other ends of those that it has accepted."""
@@ -253,6 +254,29 @@ class Trust(unittest.TestCase):
         self.assertNotEqual(m1.must(*shown), before)
         self.assertIn("DNS:balancer.example", m1.must(*shown))
 
+    def test_a_removal_ends_the_login_tokens_of_all_stores(self) -> None:
+        """The removed member has the secrets that sign them."""
+        m1, password = self.m1, self.folder / "password"
+        password.write_text("secret")
+        m1.must("cairn", "user", "add", "anna", f"--new-password-file={password}")
+        m1.must("cairn", "user", "join", "anna", "root")
+        m1.must("cairn", "store", "create", "shop")
+        m1.must("cairn", "store", "create", "tenant", f"--root-password-file={password}")
+        users = {"default": "anna", "shop": "anna", "tenant": "root"}
+
+        def log_in(store: str) -> str:
+            return m1.post("auth/authenticate", {"name": users[store], "password": "secret"}, store=store)["token"]
+
+        def works(store: str, token: str) -> bool:
+            return "header" in m1.post("kv/range", {"key": "YQ=="}, token, store)
+        tokens = {store: log_in(store) for store in users}
+        self.assertTrue(all(works(*each) for each in tokens.items()))
+        m2 = self.machine("m2")
+        self.assertEqual(m2.join(self.tokens[0]).returncode, 0)
+        self.remove(m2)
+        wait_for(lambda: not any(works(*each) for each in tokens.items()), "the tokens have ended")
+        self.assertTrue(all(works(store, log_in(store)) for store in users))
+
     def test_a_member_that_waits_for_the_others_reports_no_failed_job(self) -> None:
         m1, m2 = self.m1, self.joined("m2", self.tokens[0])
         wait_for(lambda: re.search(r"m2, .*, false", m1.must(*ETCDCTL, "member", "list")), "m2 votes")
@@ -277,13 +301,8 @@ class Trust(unittest.TestCase):
                      "the stores of S3 and ZooKeeper are on all members")
         wait_for_stores()
 
-        (self.folder / "password").write_text("secret")
-        m1.must("cairn", "user", "add", "anna", f"--new-password-file={self.folder}/password")
+        m1.must("cairn", "user", "add", "anna", "--no-password")
         m1.must("cairn", "cert", "create", "anna", f"--out={self.folder}/anna")
-        m1.must("cairn", "user", "join", "anna", "root")
-        login = {"name": "anna", "password": "secret"}
-        token = m1.post("auth/authenticate", login)["token"]
-        self.assertIn("users", m1.post("auth/user/list", {}, token))
 
         # It is removed while it is off, so that no peer can tell it.
         m3.process.kill()
@@ -305,8 +324,6 @@ class Trust(unittest.TestCase):
             m3.sign(forged, "root", "ca", key)
             self.assertFalse([port for port in (2379, 2281, 9400) if m4.accepts(port, forged)])
         wait_for(lambda: node.accepts(2385, m4.pki / "peer"), "the data node admits the new member")
-        wait_for(lambda: "users" not in m1.post("auth/user/list", {}, token), "m3 cannot sign login tokens")
-        self.assertIn("users", m1.post("auth/user/list", {}, m1.post("auth/authenticate", login)["token"]))
         m1.must("cairn", "user", "rm", "anna", "--yes")
         m1.must("cairn", "cert", "record", f"{forged}.pem")
         self.assertTrue(m1.accepts(2379, forged))
