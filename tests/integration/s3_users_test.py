@@ -95,6 +95,48 @@ class Users(S3Case):
         self.expect(UNKNOWN, anna.get(self.path("secret")))
         self.assertIn("nothing", self.root("key", "status", "anna"))
 
+    def test_a_policy_gives_a_new_user_nothing_of_a_removed_namesake(self):
+        def rule(effect, who, name, *users):
+            return {"Effect": effect, who: {"AWS": [f"arn:aws:iam:::user/{user}" for user in users]},
+                    "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{self.bucket}/{name}"}
+
+        def statuses(client):
+            return [client.get(self.path(name)).status for name in names]
+        names = "allowed", "own/excepted", "own/denied"
+        for name in names:
+            self.s3.put(self.path(name), b"a").ok()
+        zoe, olga = self.user("zoë", "read @/own/"), self.user("olga")
+        rules = [rule("Deny", "Principal", "own/denied", "zoë"), rule("Allow", "Principal", "allowed", "olga", "zoë"),
+                 rule("Deny", "NotPrincipal", "own/excepted", "zoë")]
+        self.s3.put(self.bucket, json.dumps({"Statement": rules}).encode(), query={"policy": ""}).ok()
+        self.assertEqual(statuses(zoe), [200, 200, 403])
+        self.root("key", "rm", "zoë", "--yes")
+        self.root("user", "rm", "zoë", "--yes")
+        namesake = self.user("zoë", "read @/own/")
+        self.assertEqual([statuses(namesake), statuses(olga)], [[403, 403, 403], [200, 403, 403]])
+        told = self.s3.get(self.bucket, query={"policy": ""}).body
+        self.assertEqual(json.loads(told)["Statement"],
+                         [rules[0], rule("Allow", "Principal", "allowed", "olga", "zoë:removed"),
+                          rule("Deny", "NotPrincipal", "own/excepted", "zoë:removed")])
+        self.s3.put(self.bucket, told, query={"policy": ""}).ok()
+        self.assertEqual(statuses(namesake), [403, 403, 403])
+        self.s3.put(self.bucket, json.dumps({"Statement": rules}).encode(), query={"policy": ""}).ok()
+        self.assertEqual(statuses(namesake), [200, 200, 403])
+
+    def test_a_new_user_neither_sees_nor_collides_with_a_namesakes_keys(self):
+        def add_with_key(name):
+            self.root("user", "add", "finn", f"--new-password-file={self.cluster.folder}/password")
+            self.assertNotIn("finn/", own("ls"))
+            own("create", name)
+
+        def own(*words):
+            done = self.cluster.cairn("key", *words, "--user=finn:secret")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
+        for _ in range(2):
+            add_with_key("laptop")
+            self.root("user", "rm", "finn", "--yes")
+
     def test_long_transfers_end_with_the_user(self):
         bert, path = self.user("bert", "readwrite @"), self.path("large")
         bert.put(path, bytes(32 * MIB)).ok()

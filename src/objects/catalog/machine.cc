@@ -10,9 +10,11 @@
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/records.h"
+#include "src/objects/catalog/removed_users.h"
 #include "src/objects/catalog/writes.h"
 #include "src/objects/ledger/following.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/store/auth/closing.h"
 
 namespace cairn::objects {
 namespace {
@@ -36,6 +38,7 @@ class FilesMachine final : public apply::KindApplier {
 
   Result<std::string> Apply(apply::Context& context, command::Kind kind,
                             std::string_view body) override {
+    if (kind == auth::kClusterUsersOfFiles) return TakeUsers(context, body);
     const bool own = kind == kCatalogBatch || kind == kCatalogSweep;
     if (!own && !Ledger::Takes(kind) && kind != kFollowCommand)
       return common_.Apply(context, kind, body);
@@ -62,11 +65,11 @@ class FilesMachine final : public apply::KindApplier {
   }
 
   bool PassesFence(command::Kind kind, std::string_view body) const override {
-    return LedgerPassesFence(store_, kind, body);
+    return kind == auth::kClusterUsersOfFiles || LedgerPassesFence(store_, kind, body);
   }
 
   Ledger& ledger() { return *ledger_; }
-  const auth::Directory*& directory() { return directory_; }
+  auth::Directory*& directory() { return directory_; }
 
  private:
   Result<std::string> ApplyBatch(apply::Context& context, std::string_view body) {
@@ -97,6 +100,22 @@ class FilesMachine final : public apply::KindApplier {
     return std::string();
   }
 
+  Result<std::string> TakeUsers(apply::Context& context, std::string_view copy) {
+    if (directory_ == nullptr) return command::Unknown();
+    CatalogRecords records = Begin(context);
+    // A standby's catalog must stay that of the other site. It catches up after a promotion.
+    const auto review = [&] {
+      if (directory_->cluster() != nullptr && !alarms_.IsRaised(alarm::Type::kFenced))
+        ForgetRemovedUsers(*directory_->cluster(), store_, context.txn(), records);
+    };
+    review();  // the present copy may have come with the older command
+    const bool taken = directory_->TakeCopy(context.txn(), copy);
+    review();
+    End(context, records);
+    if (!taken) return command::Malformed();
+    return std::string();
+  }
+
   CatalogRecords Begin(apply::Context& context) {
     ledger_->Begin(context.txn());
     return {store_, context.txn(), context.stats.operations};
@@ -111,7 +130,7 @@ class FilesMachine final : public apply::KindApplier {
   const alarm::Alarms& alarms_;
   apply::CommonApplier common_;
   const std::unique_ptr<Ledger> ledger_;
-  const auth::Directory* directory_ = nullptr;
+  auth::Directory* directory_ = nullptr;
   // Kept, so that the next entry reuses their memory.
   catalogpb::Batch batch_;
   catalogpb::BatchReply replies_;
@@ -128,7 +147,7 @@ Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease
       std::make_unique<FilesMachine>(store, lessor, alarms, *std::move(ledger)));
 }
 
-const auth::Directory*& DirectoryOf(apply::KindApplier& machine) {
+auth::Directory*& DirectoryOf(apply::KindApplier& machine) {
   return static_cast<FilesMachine&>(machine).directory();
 }
 

@@ -25,7 +25,7 @@ Result<std::unique_ptr<apply::KindApplier>> NewMachine(mvcc::Store& store, lease
 // For a service that puts its own machine in front of one from NewMachine, and keeps records in the
 // same store. Its keys must begin with a letter of their own.
 Ledger& LedgerOf(apply::KindApplier& machine);
-// For CatalogRecords::directory. Set it before the first entry.
-const auth::Directory*& DirectoryOf(apply::KindApplier& machine);
+// The store's users. Set it before the first entry.
+auth::Directory*& DirectoryOf(apply::KindApplier& machine);
 
 }  // namespace cairn::objects

@@ -63,12 +63,17 @@ Result<catalogpb::AccessKey> KeyOfRequest(const CallingUser& me,
   return key;
 }
 
+// The keys of a removed user stay until somebody removes them, and its name may be in use again.
+bool IsKeyOf(const CallingUser& me, const catalogpb::AccessKey& key) {
+  return key.user() == me.user && key.user_id() == me.user_id;
+}
+
 // A name that an operator has chosen must not hide the user's own.
 const catalogpb::AccessKey* FindOwnKey(const std::vector<catalogpb::AccessKey>& all,
                                        const CallingUser& me, const std::string& name_or_id) {
   for (const std::string& name : {FullName(me, name_or_id), name_or_id}) {
     for (const catalogpb::AccessKey& key : all) {
-      if (key.user() == me.user && (key.name() == name || key.id() == name)) return &key;
+      if (IsKeyOf(me, key) && (key.name() == name || key.id() == name)) return &key;
     }
   }
   return nullptr;
@@ -117,7 +122,7 @@ OwnKeys::Answer<s3::KeyList> OwnKeys::List(const frontend::OpenCall& call) {
   if (!keys.ok()) co_return keys.status();
   s3::KeyList list;
   for (size_t i = 0; i < keys->all.size(); ++i) {
-    if (me->root || keys->all[i].user() == me->user) list.keys.push_back(keys->rows[i]);
+    if (me->root || IsKeyOf(*me, keys->all[i])) list.keys.push_back(keys->rows[i]);
   }
   std::ranges::sort(list.keys, {}, &s3::KeyRow::name);
   co_return list;
@@ -139,7 +144,7 @@ OwnKeys::Answer<catalogpb::AccessKey> OwnKeys::Add(
   Result<catalogpb::AccessKey> key = KeyOfRequest(*me, call.request);
   if (!key.ok()) co_return key;
   const auto is_own = [&me](const catalogpb::AccessKey& other) {
-    return other.user() == me->user && other.name().starts_with(FullName(*me, ""));
+    return IsKeyOf(*me, other) && other.name().starts_with(FullName(*me, ""));
   };
   if (std::ranges::count_if(keys->all, is_own) >= kMostKeysOfUser) {
     co_return Impossible("you have made " + std::to_string(kMostKeysOfUser) +
@@ -150,6 +155,9 @@ OwnKeys::Answer<catalogpb::AccessKey> OwnKeys::Add(
   s3::DrawIdAndSecret(executor_, &*key);
   catalogpb::Write write;
   *write.mutable_add_access_key() = *key;
+  write.set_replaces_key(std::ranges::any_of(keys->all, [&](const catalogpb::AccessKey& other) {
+    return other.name() == key->name() && other.user() == me->user && other.user_id() < me->user_id;
+  }));
   const Status added = co_await Propose(write, *key, *me, call.deadline);
   if (!added.ok()) co_return added;
   co_return key;
@@ -186,8 +194,12 @@ OwnKeys::Answer<OwnKeys::Keys> OwnKeys::ReadKeys(env::Time deadline) {
     const Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
     Keys keys{.failure = reply.status(), .may_add = files.versions().Check(kOwnKeysVersion)};
     if (reply.ok()) keys.all.assign(reply->access_keys().begin(), reply->access_keys().end());
-    for (const catalogpb::AccessKey& key : keys.all)
-      keys.rows.push_back(s3::RowOfKey(key, files.directory().cluster()));
+    const auth::Directory* const users = files.directory().cluster();
+    for (const catalogpb::AccessKey& key : keys.all) {
+      s3::KeyRow& row = keys.rows.emplace_back(s3::RowOfKey(key, users));
+      const auth::User* const namesake = users != nullptr ? users->FindUser(key.user()) : nullptr;
+      if (namesake != nullptr && namesake->id != key.user_id()) row.user += ":removed";
+    }
     return keys;
   };
   const env::Future<Result<Keys>> listed;

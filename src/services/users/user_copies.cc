@@ -11,6 +11,7 @@
 #include "src/cluster/background/report.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/env/loops.h"
+#include "src/store/auth/closing.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::users {
@@ -18,6 +19,8 @@ namespace {
 
 constexpr uint8_t kUsersQuestionNotice = 140, kUsersAnswerNotice = 141;
 constexpr env::Duration kBetweenUserCopies = env::milliseconds(50);
+// auth::kClusterUsersOfFiles.
+constexpr version::Version kRemovedUsersLeavePolicies = version::kSeventh;
 
 auth::Directory::Scope ScopeOf(const std::string& kind, const std::string& name,
                                bool keys_open_files) {
@@ -137,20 +140,25 @@ class UserCopies::Part final : private member::GroupObserver {
       if (!owner.IsRecent()) return std::string();
       member::StoreCopy& first = owner.host_.group();
       const bool keys_open_files = apply::KeysOpenFiles(first.directory(), first.versions());
-      return first.directory().CopyFor(origin, ScopeOf(kind, name, keys_open_files), secret);
+      const bool has_policies =
+          kind == "files" && first.versions().Allows(kRemovedUsersLeavePolicies);
+      std::string command;
+      command::Encode(
+          has_policies ? auth::kClusterUsersOfFiles : command::Kind::kClusterUsers,
+          first.directory().CopyFor(origin, ScopeOf(kind, name, keys_open_files), secret),
+          &command);
+      return command;
     };
     sending_[group.id()].proposed = true;
     env::Ask<std::string>(group.env().executor, owner_.executor_, std::move(make),
-                          [this, &group](const std::string& copy) { Propose(group, copy); });
+                          [this, &group](const std::string& command) { Propose(group, command); });
   }
 
-  void Propose(member::StoreCopy& group, const std::string& copy) {
+  void Propose(member::StoreCopy& group, const std::string& command) {
     Sending& sending = sending_[group.id()];
-    sending.proposed = !copy.empty();
-    if (copy.empty()) return;
+    sending.proposed = !command.empty();
+    if (command.empty()) return;
     sending.stale_since = view_.executor().Now();
-    std::string command;
-    command::Encode(command::Kind::kClusterUsers, copy, &command);
     // The root of a sharded store has its own way into the log.
     etcd::StoreApi* const api = owner_.find_api_(view_, group.id());
     const frontend::Proposer direct(group.replica());
