@@ -132,6 +132,7 @@ class FileReader : private YamlReader {
     if (item.name == auth::kRoot) Refuse(item, "root is built in; `closed` gives it its password");
     if (item.name.find_first_of(":~") != item.name.npos)
       Refuse(item, "the name of a user or role cannot have : or ~");
+    Check(item, users::CheckNewName(item.name));
     for (const Item& each : List(fields["permissions"])) {
       const std::string text = Text(each);
       const size_t blank = std::min(text.find(' '), text.size());

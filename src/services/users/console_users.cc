@@ -127,8 +127,7 @@ class AuthSteps {
 
 Result<AuthSteps> StepsToAdd(const auth::Directory&, const console::ConsoleRequest& request) {
   const std::string name = request.Get("target"), password = request.Get("password");
-  if (name.empty() || name.find(':') != std::string::npos)
-    return Invalid("a user needs a name without a colon");
+  if (Status s = CheckNewName(name); !s.ok()) return s;
   const bool none = request.Number("no_password") != 0;
   if (none != password.empty()) return Invalid("give a password, or choose to have none");
   authpb::UserAddOptions options;
@@ -157,7 +156,7 @@ Result<AuthSteps> StepsToSetPassword(const auth::Directory& all,
   return AuthSteps().Add("UserChangePassword", {name, password});
 }
 
-// `key` is a permission as `cairn user grant` takes it.
+// `key` is a permission as `cairn user grant` takes it. With `only_new`, the role must not exist.
 Result<AuthSteps> StepsToGrant(const auth::Directory& all, const console::ConsoleRequest& request) {
   const UserOrRole subject(request.Get("target"));
   const Result<auth::Permission> right = ParseRight(request.Get("access"), request.Get("key"));
@@ -165,8 +164,16 @@ Result<AuthSteps> StepsToGrant(const auth::Directory& all, const console::Consol
   if (Status s = CheckGrantable(request.Get("key")); !s.ok()) return s;
   AuthSteps steps;
   if (subject.is_role) {
-    if (all.FindRole(subject.role) == nullptr)
-      steps.Add("RoleAdd", {subject.role}, Reason::kRoleExists);
+    const bool only_new = request.Number("only_new") != 0;
+    const bool exists = subject.role == auth::kRoot || all.FindRole(subject.role) != nullptr;
+    if (exists && only_new)
+      return Status(StatusCode::kAlreadyExists,
+                    "the role " + Quoted(subject.role) + " exists already");
+    if (subject.role == auth::kRoot) return Invalid("the role root may do everything already");
+    if (!exists) {
+      if (Status s = CheckNewName(subject.role); !s.ok()) return s;
+      steps.Add("RoleAdd", {subject.role}, only_new ? Reason::kNone : Reason::kRoleExists);
+    }
   } else if (Status s = subject.CheckExists(all); !s.ok()) {
     return s;
   } else if (!all.FindUser(subject.name)->HasRole(subject.role)) {
@@ -235,7 +242,7 @@ void AddUserCalls(http::Routes& server, console::ConsoleCalls& calls) {
                                               audit::Kind::kChange};
   constexpr console::ConsoleCall kUsersPassword{"users/password", "target password",
                                                 console::Level::kRoot, audit::Kind::kChange};
-  constexpr console::ConsoleCall kUsersGrant{"users/grant", "target access key",
+  constexpr console::ConsoleCall kUsersGrant{"users/grant", "target access key only_new",
                                              console::Level::kRoot, audit::Kind::kChange};
   constexpr console::ConsoleCall kUsersRevoke{"users/revoke", "target key end",
                                               console::Level::kRoot, audit::Kind::kChange};

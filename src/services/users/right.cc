@@ -6,6 +6,9 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/base/text.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/services/s3/protocol/names.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::users {
@@ -58,9 +61,47 @@ bool OpensOtherService(std::string_view what) {
   return auth::kJobsRight.starts_with(prefix);
 }
 
+bool IsPlainPath(std::string_view path) {
+  const std::string ended = std::string(path) + (path.ends_with('/') ? "" : "/");
+  return std::ranges::none_of(std::array{"//", "/./", "/../"},
+                              [&](const char* part) { return ended.find(part) != ended.npos; });
+}
+
+// Empty if the right can open something.
+std::string WhyItNeverMatches(std::string_view what) {
+  if (Trim(what) != what) return "it ends with a blank";
+  for (const std::string_view next : {" store:", " bucket:", " fs:", " volume:", " zookeeper:"}) {
+    if (what.find(next) != what.npos) return "it has several permissions; give each by itself";
+  }
+  const auto [kind, rest] = CutAt(what, ':');
+  if (kind == "jobs" || rest == "*") return "";
+  const std::string place = kind == "fs" ? CutAt(rest, ',').first : rest;
+  if ((kind == "fs" || kind == "zookeeper") && !IsPlainPath(place))
+    return "a path cannot have an empty part, . or ..";
+  if (kind == "zookeeper") return "";
+  const std::string name = CutAt(place, '/').first;
+  if (kind == "bucket") {
+    const s3::MaybeError error = s3::CheckBucketName(name);
+    return error ? error->message : "";
+  }
+  if (name == "files" || name == "zookeeper" || (name == "default" && kind != "store"))
+    return "the cluster needs the name " + name + " itself";
+  return placement::CheckName(name).message();
+}
+
 }  // namespace
 
+Status CheckNewName(std::string_view name) {
+  if (name.empty() || name.find(':') != name.npos)
+    return Invalid("a user or role needs a name without a colon");
+  if (Trim(name) != name)
+    return Invalid(Quoted(name) + " begins or ends with a blank; leave that out");
+  return OkStatus();
+}
+
 Status CheckGrantable(std::string_view what) {
+  if (const std::string why = WhyItNeverMatches(what); !why.empty())
+    return Invalid(Quoted(what) + " would open nothing: " + why);
   if (!OpensOtherService(what)) return OkStatus();
   return Invalid(Quoted(what) +
                  " would open other services, because these keys below /cairn/ stand for their "

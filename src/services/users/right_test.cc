@@ -35,5 +35,19 @@ TEST(Right, ThatWouldNotDoWhatItSaysIsRefused) {
   EXPECT_FALSE(ParseRight("all", "fs:home").ok());
 }
 
+TEST(Right, ThatCanNeverMatchIsNotGranted) {
+  for (const char* what :
+       {"bucket:photos ", "bucket:photos/2027/\t", "bucket:Photos", "bucket:abc bucket:def",
+        "bucket:abc/x bucket:def", "store:Shop", "store:files", "store:shop.1", "volume:default",
+        "fs:my home", "fs:home/../anna", "zookeeper:/a//b"}) {
+    EXPECT_TRUE(ParseRight("read", what).ok()) << what;  // so it can be revoked
+    EXPECT_FALSE(CheckGrantable(what).ok()) << what;
+  }
+  for (const char* what : {"bucket:photos/My Trip/", "bucket:*", "store:default//app/", "jobs",
+                           "fs:home/a b,root_squash", "fs:home/", "zookeeper:/", "zookeeper:"}) {
+    EXPECT_TRUE(CheckGrantable(what).ok()) << what;
+  }
+}
+
 }  // namespace
 }  // namespace cairn::users

@@ -56,6 +56,11 @@ Printed ListBuckets(RootClient& cluster, const Invocation& call) {
   return objects::ShowChosen(call, buckets.objects(), buckets.Table());
 }
 
+// The store does not say so: as at Amazon, its owner may make a bucket again, which changes nothing.
+Status AlreadyMade(const std::string& name) {
+  return {StatusCode::kAlreadyExists, "the bucket " + name + " exists already"};
+}
+
 // A bucket belongs to a key's account, so this is a client of S3.
 Result<int> MakeOrRemoveBucket(const Invocation& call) {
   const std::string& name = call.operands.front();
@@ -72,8 +77,10 @@ Result<int> MakeOrRemoveBucket(const Invocation& call) {
                          .gives_up = [] { return false; },
                          .note = [](const std::string& text) { frontend::Complain(text, 0); },
                          .endpoints = Join(call.All("endpoint-url"), ",")});
-  const Status done =
-      link.ok() ? (*link)->Call({makes ? "PUT" : "DELETE", "/" + name}).status() : link.status();
+  if (!link.ok()) return client::Failed(link.status());
+  if (makes && (*link)->Call({"GET", "/" + name, {{"location", ""}}}).ok())
+    return client::Failed(AlreadyMade(name));
+  const Status done = (*link)->Call({makes ? "PUT" : "DELETE", "/" + name}).status();
   if (!done.ok()) return client::Failed(done);
   return client::Finish((makes ? "made the bucket " : "removed the bucket ") + name + "\n");
 }
@@ -99,6 +106,13 @@ Printed MakeBucketAsRoot(RootClient& cluster, const Invocation& call) {
   write.set_bucket(name);
   write.set_create_bucket(true);
   write.set_account(call.Has("account") ? call.Get("account") : "default");
+  catalogpb::Read read;
+  read.set_list_buckets(true);
+  const auto present = cluster.Ask(objects::calls::kRead, read);
+  if (!present.ok()) return present.status();
+  for (const catalogpb::Bucket& bucket : present->buckets()) {
+    if (bucket.name() == name && bucket.account() == write.account()) return AlreadyMade(name);
+  }
   const Status made = objects::WriteAsOperator(
       cluster, write,
       {{catalogpb::ALREADY_EXISTS,

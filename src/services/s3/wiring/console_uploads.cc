@@ -56,12 +56,18 @@ class GatewayCalls {
   console::ConsoleAnswer ChangeBucket(bool makes, ConsoleVisit& visit) const {
     const Result<ClientRequest> asked = BucketRequest(makes ? "PUT" : "DELETE", visit.request);
     if (!asked.ok()) co_return asked.status();
+    bool existed = false;
     if (makes) {
       const Status acts = co_await ActAsDefaultAccount(visit);
       if (!acts.ok()) co_return acts;
+      // As at Amazon, the gateway says Ok if the bucket exists, and changes nothing.
+      const ClientRequest look{"GET", asked->path, {{"location", ""}}};
+      const Result<std::string> found = co_await Ask(visit, look, "");
+      existed = found.ok();
     }
     const Result<std::string> answer = co_await Ask(visit, *asked, "");
     if (!answer.ok()) co_return answer;
+    if (existed) co_return Status(StatusCode::kAlreadyExists, "this bucket exists already");
     co_return JsonObject().End();
   }
 

@@ -70,7 +70,8 @@ function grant(who, reload) {
     field("Access", access),
   ], who ? "Grant" : "Add", () => {
     const target = who ?? ROLE + role.value;
-    return change("grant", reload ?? (() => visit(target)), { target, access: access.value, key: what.value });
+    return change("grant", reload ?? (() => visit(target)),
+      { target, access: access.value, key: what.value, ...(!who && { only_new: 1 }) });
   });
 }
 
