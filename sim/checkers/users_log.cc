@@ -4,6 +4,7 @@
 
 #include "src/base/check.h"
 #include "src/services/etcd/state/guard.h"
+#include "src/store/auth/closing.h"
 
 namespace cairn::sim {
 
@@ -97,6 +98,8 @@ void UsersLog::Do(command::Kind kind, const std::string& body, const std::string
   if (!states_.back().MayAdminister(user, since)) return;
   UsersState next = states_.back();
   if (kind == command::Kind::kAuthEnable) {
+    if (!next.enabled && body.size() > auth::kSecretBytes && body.back() == auth::kAndClose)
+      ++next.revision;
     next.enabled = true;
   } else if (ChangeUser(kind, body, &next) || ChangeRole(kind, body, &next)) {
     ++next.revision;

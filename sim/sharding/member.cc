@@ -41,7 +41,7 @@ Member::Member(env::sim::Process& process, member::Host& host, std::unique_ptr<h
       .self = self,
       .speaks = {},
       .login = {.token_life = env::seconds(100'000), .bcrypt_cost = auth::kLeastBcryptCost},
-      .api = {},
+      .api = {.limits = {}, .users_in_open_cluster = true},
       .json_gateway = false};
   options.api.limits.election_timeout = crowd.options.election;
   options.api.limits.request_timeout = etcd::Limits::RequestTimeout(crowd.options.election);

@@ -11,6 +11,7 @@ import struct
 import sys
 import unittest
 import urllib.error
+import urllib.request
 
 import mounts
 import needs
@@ -111,7 +112,6 @@ class Closed(unittest.TestCase):
     def test_closing_shows_what_is_open_and_then_refuses_strangers(self):
         with Site() as site, site.session() as stranger, site.session("root") as root:
             site.ensure_created("store", "shop")
-            site.ensure_created("store", "tenant", "--closed", f"--root-password-file={site.password_file}")
             site.call("shop", "auth/user/add", name="eve", password=PASSWORD)
             site.call("default", "auth/user/add", name="root", password="of eve")
             stranger.create("/lock", ephemeral=True)
@@ -121,6 +121,7 @@ class Closed(unittest.TestCase):
             self.assertTrue(site.puts("shop", ""))
 
             site.user("close --yes")
+            site.ensure_created("store", "tenant", "--closed", f"--root-password-file={site.password_file}")
             for words in ("new", "big --sharded --split-at=m"):
                 site.ensure_created("store", *words.split(), "--no-wait")
             for store in ("big", "new", "default", "shop", "tenant"):
@@ -138,6 +139,65 @@ class Closed(unittest.TestCase):
 
             site.user("open --yes")
             self.assertEqual([site.puts(store, "") for store in ("shop", "big", "default")], [True, True, False])
+
+    def test_etcds_switch_guards_all_stores_and_opens_them_again(self):
+        def opened():
+            return [site.puts(store, "") for store in ("default", "shop", "big")]
+        with Site() as site:
+            for words in ("store shop", "store big --sharded", "volume db"):
+                site.ensure_created(*words.split())
+            # Anybody could save or remove a store, so none may seem guarded.
+            self.assertIn("cairn user close", site.cairn("store", "create", "tenant", "--closed").stderr)
+            for store in ("shop", "default"):
+                site.call(store, "auth/user/add", name="root", password=PASSWORD)
+                site.call(store, "auth/user/grant", user="root", role="root")
+            self.assertIn("cairn user close", site.call("shop", "auth/enable"))
+            for _ in range(2):
+                site.etcdctl("auth", "enable")
+                self.assertEqual(opened(), [False] * 3)
+                self.assertIn("user name is empty", site.call("db", "kv/range", key=encoded("k")))
+                self.assertTrue(site.puts("shop", site.token("shop", "root")))
+                site.etcdctl("auth", "disable")
+                self.assertEqual(opened(), [True] * 3)
+
+            # What the operator has left open shows, and a program that repeats its set-up does not end it.
+            site.etcdctl("auth", "enable")
+            site.user("open --yes")
+            site.etcdctl("auth", "enable")
+            self.assertEqual(opened(), [False, True, True])
+            site.wait_shown(r"\(anybody\).*store:big.*volume:db.*store:shop.*zookeeper:/", "user", "ls")
+            site.user("close --yes")
+            self.assertNotIn("anybody", site.user("ls"))
+
+    def test_what_exists_or_can_never_match_is_refused(self):
+        def console(call, form):
+            request = urllib.request.Request(
+                f"{site.members[0].client_url()}/status/call/{call}", form.encode(),
+                {"authorization": site.token("default", "root"), "client-api-version": "console"})
+            try:
+                answer = urllib.request.urlopen(request, timeout=PATIENCE_S)
+            except urllib.error.HTTPError as error:
+                answer = error
+            with answer:
+                return answer.read().decode()
+        site = Site()
+        site.members[0].extra.append(f"--listen-s3-urls=http://127.0.0.1:{free_ports(1)[0]}")
+        with site:
+            for line in ("close --yes", "add anna", "grant anna read fs:home", "grant role:staff read fs:home"):
+                site.user(line)
+            site.wait_shown("", "bucket", "ls")
+            self.assertEqual(console("buckets/create", "target=photos").strip(), "{}")
+            self.assertIn("exists already", console("buckets/create", "target=photos"))
+            before = site.user("ls")
+            for role in ("staff", "root", "user:anna"):
+                form = f"target=role:{role}&access=read&key=bucket:photos&only_new=1"
+                self.assertIn("exists already", console("users/grant", form))
+            self.assertIn("open nothing", console("users/grant", "target=anna&access=read&key=bucket:photos%20"))
+            self.assertIn("blank", console("users/add", "target=anna%20&no_password=1"))
+            for words in (("add", "anna ", "--no-password"), ("grant", "role: staff", "read", "fs:home"),
+                          ("grant", "anna", "read", "bucket:Photos"), ("grant", "role:root", "read", "fs:home")):
+                self.assertEqual(site.change_users(*words).returncode, 2, words)
+            self.assertEqual(site.user("ls"), before)
 
     def test_rights_cover_prefixes_and_subtrees(self):
         with Site() as site:

@@ -14,7 +14,7 @@ import urllib.error
 import needs
 from cluster import BINARY, PATIENCE_S, WITH_ZOOKEEPER, Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
-from secure import SecureCluster
+from secure import SecureCluster, open_other_services
 from witness_faults import Pair
 from writer import Clients
 
@@ -120,6 +120,7 @@ class ClusterBackup(unittest.TestCase):
                 member.extra += [f"--listen-zookeeper-urls=127.0.0.1:{port}",
                                  f"--zookeeper-super-digest={SUPER_DIGEST}", "--zookeeper-tick-time=10s"]
         self.enterContext(cluster)
+        open_other_services(cluster, *cluster.etcdctl_flags)
         return f"127.0.0.1:{port}"
 
     def test_a_cluster_is_saved_under_load_destroyed_and_restored(self):

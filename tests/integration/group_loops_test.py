@@ -24,6 +24,7 @@ import retries
 from cluster import PATIENCE_S, Cluster, Member, wait_for
 from contents import encoded
 from differential_test import load_messages
+from secure import briefly_guarded
 from sharding_test import Client
 
 needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
@@ -240,8 +241,9 @@ class GroupLoops(unittest.TestCase):
     def create(self):
         cluster, password = self.cluster, self.cluster.folder / "password"
         password.write_text("secret")
-        together(lambda name: cluster.ensure_created("store", name, f"--root-password-file={password}", *STORES[name]),
-                 STORES)
+        with briefly_guarded(cluster) as login:
+            together(lambda name: cluster.ensure_created("store", name, f"--root-password-file={password}", login,
+                                                         *STORES[name]), STORES)
         self.operate(["store balance shop off"])
         messages = load_messages(cluster.folder)
         self.stores = [Store(cluster.members, messages, name) for name in STORES]

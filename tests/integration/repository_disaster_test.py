@@ -25,7 +25,7 @@ from cluster import PATIENCE_S, free_ports, local_cluster, run_cairn, wait_for
 from contents import EVERYTHING, encoded, text
 from s3_client import BROKEN, MIB
 from s3_cluster import STEADY_MS, S3Cluster
-from secure import switch_users_on
+from secure import open_other_services, switch_users_on
 
 needs.program("openssl", "openssl")
 needs.modules("python3-boto3 python3-kazoo", "boto3", "kazoo")
@@ -208,6 +208,7 @@ class Disaster(unittest.TestCase):
     def test_everything_comes_back(self):
         with Site(3) as old, contextlib.ExitStack() as stack:
             switch_users_on(old.etcdctl_until_it_passes, prefix="ann/")
+            open_other_services(old)
             reader = old.add_key("reader", "--read-only", "--buckets=photos")
             for words in ("store shards --sharded --split-at=m", "volume shop", "fs home"):
                 old.ensure_created(*words.split())

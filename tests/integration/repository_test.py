@@ -22,7 +22,7 @@ from cluster import BINARY, Cluster, free_ports, run_cairn, wait_for
 from s3_client import MIB
 from s3_cluster import STEADY_MS, S3Cluster, aws_environment
 from s3_imports import configure
-from secure import switch_users_on
+from secure import open_other_services, switch_users_on
 
 needs.program("openssl", "openssl")
 
@@ -355,27 +355,28 @@ class RepositoryTest(unittest.TestCase):
         def read(login):
             return cluster.etcdctl(f"--user={login}", "get", "key", on=store, check=False).stdout
 
-        def check_copy(*login):
-            self.cairn("store", "create", "old", "--from-store=default", place, *login,
-                       f"--endpoints={cluster.members[0].client}")
-            wait_for(lambda: "saved" in read("root:root"), "root reads the copy")
-            self.assertEqual([read("ann:ann"), read("")], ["", ""])
+        def copy(*login, status=0):
+            return self.cairn("store", "create", "old", "--from-store=default", place, *login,
+                              f"--endpoints={cluster.members[0].client}", status=status)
 
         port = f"127.0.0.1:{free_ports(1)[0]}"
         store = types.SimpleNamespace(endpoint=lambda: port)
         with Cluster(1, ["--bcrypt-cost=4", f"--listen-store=old=http://{port}"], production=False) as cluster:
             cluster.put_again("key", "saved")
             switch_users_on(cluster.etcdctl_until_it_passes)
+            open_other_services(cluster, "--user=root:root")
             place = f"--repository={cluster.folder}/backups"
             self.back_up(cluster, place, "--user=root:root")
-            check_copy("--user=root:root")
-            # A new cluster has no root of its own to give.
+            copy("--user=root:root")
+            wait_for(lambda: "saved" in read("root:root"), "root reads the copy")
+            self.assertEqual([read("ann:ann"), read("")], ["", ""])
+            # An open cluster could not guard it.
             cluster.members[0].kill()
             shutil.rmtree(cluster.members[0].data_dir)
             cluster.members[0].start()
             cluster.wait_healthy()
             cluster.ensure_created("store", "other")
-            check_copy()
+            self.assertIn("cairn user close", copy(status=1))
 
     def test_wrong_command_lines_say_what_to_do(self):
         for words, advice in (("backup ls --repository=r", "`cairn repository`"),

@@ -95,6 +95,7 @@ class Restore(unittest.TestCase):
         cluster.etcdctl_flags = [ROOT]
         with cluster:
             self.assertEqual(users_of(lambda *arguments: cluster.etcdctl(*arguments[1:])), users)
+            cluster.wait_shown("The cluster is closed", "user", "ls", ROOT)
             cluster.etcdctl_flags = []
             refused = cluster.etcdctl_until_it_passes("get", "k/100")
             self.assertNotEqual(refused.returncode, 0, "authentication is on")

@@ -177,9 +177,9 @@ class Rights(unittest.TestCase):
             {"corp": {"issuer": issuer.url, "audience": "cairn", "roles": {"writers": "user:writer"}}}))
         # Some are older than the closing, and some younger.
         cluster.ensure_created("store", "shop")
-        cluster.ensure_created("store", "tenant", f"--root-password-file={cluster.password_file('tenant')}")
         cluster.ensure_created("fs", "home")
         cluster.close()
+        cluster.ensure_created("store", "tenant", f"--root-password-file={cluster.password_file('tenant')}")
         cluster.ensure_created("store", "shards", "--sharded", "--split-at=a/l")
         cluster.ensure_created("volume", "ledger")
         cls.callers = make_callers(cluster, issuer)

@@ -59,6 +59,8 @@ class Operator(unittest.TestCase):
             # With --endpoints, it needs no key.
             self.assertIn('account "default"', self.cairn("bucket", "create", "ours"))
             self.cluster.client().put("ours/key", BODY).ok()
+            self.assertEqual(bucket("create", "photos"), 1)
+            self.assertIn("exists already", self.cairn("bucket", "create", "ours", status=1))
             self.cairn("bucket", "create", "theirs", "--account=other")
             self.assertEqual(self.cluster.client().put("theirs/key", BODY).status, 403)
             self.assertIn("another account", self.cairn("bucket", "create", "theirs", status=1))
@@ -119,6 +121,7 @@ class Operator(unittest.TestCase):
             for command in ("user add root:secret", "role add root", "user grant-role root root", "user add app:word",
                             "auth enable"):
                 self.cluster.etcdctl(*command.split())
+            self.cairn("user", "open", "--yes", "--user=root:secret")
             for login in ([], ["--user=app:word"]):
                 for command in ("key add other", "key ls", "bucket create new", "bucket ls", "disk ls",
                                 "objects resume"):

@@ -1,5 +1,8 @@
 """A cluster whose clients use TLS and log in. Tests of clients run a second time with it, and with several loops."""
 
+import contextlib
+import types
+
 from certificates import shared_authority
 from cluster import Cluster, local_cluster
 from production import equip
@@ -27,9 +30,31 @@ def switch_users_on(etcdctl, user="ann", prefix=""):
         etcdctl(*command)
 
 
+def open_other_services(cluster, *flags):
+    """After `auth enable`, leaves only the default store and the file systems guarded, as in an upgraded cluster."""
+    done = cluster.change_users("open", "--yes", *flags)
+    assert done.returncode == 0, done
+
+
+@contextlib.contextmanager
+def briefly_guarded(cluster):
+    """A store can get users of its own only while the default store has some. This is for tests of such a store whose
+    other commands do not log in. It yields the flag for a login as the cluster's root."""
+    login, password = "--user=root:brief", cluster.folder / "brief.password"
+    password.write_text("brief", encoding="utf-8")
+    done = cluster.change_users("close", "--yes", f"--new-password-file={password}")
+    assert done.returncode == 0, done
+    open_other_services(cluster, login)
+    yield login
+    member = cluster.running()[0]
+    default = types.SimpleNamespace(endpoint=lambda: getattr(cluster, "admins", {}).get(member, member.endpoint()))
+    done = cluster.etcdctl_until_it_passes(login, "auth", "disable", on=default)
+    assert done.returncode == 0, done
+
+
 class SecureCluster(Cluster):
-    """The members of a production cluster, for tests of logins. Users are switched on in etcd's way, which closes no
-    other service, and no helper shows root's certificate. etcdctl logs in as root, and `login` is for other clients."""
+    """The members of a production cluster, for tests of logins. Users are switched on in etcd's way, and no helper
+    shows root's certificate. etcdctl logs in as root, and `login` is for other clients."""
 
     def __init__(self, size=3, user="root", prefix="", **options):
         super().__init__(size, production=False, **options)

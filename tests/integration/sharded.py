@@ -8,7 +8,7 @@ import threading
 from certificates import shared_authority
 from cluster import Cluster, free_ports, run_cairn, wait_for
 from production import ADDRESSES
-from secure import Login, switch_users_on
+from secure import Login, briefly_guarded, switch_users_on
 
 STORE = "shop"
 
@@ -57,7 +57,8 @@ class ShardedCluster(Cluster):
                 member.flags = member.flags().copy
                 member.client = self.doors[member]
             if self.login:
-                switch_users_on(self.etcdctl)
+                with briefly_guarded(self):
+                    switch_users_on(self.etcdctl)
                 self.etcdctl_flags.append("--user=root:root")
         except BaseException:
             self.end()

@@ -19,6 +19,7 @@ from cluster import BINARY, PATIENCE_S, Cluster, run_cairn, wait_for
 from cluster_backup_test import restore
 from contents import encoded
 from differential_test import load_messages
+from secure import briefly_guarded
 from sharded import STORE, ShardedCluster
 from sharding_operator_test import shards_of, store
 from sharding_recover_test import folders_of, recover, values
@@ -73,8 +74,10 @@ class Conversion(unittest.TestCase):
                 ShardedCluster(None, size=4, election_ms=4000, create=["--members=m1,m2,m3"]) as cluster:
             for command in ("user add root:root", "user grant-role root root", "user add ann:ann", "role add some",
                             "role grant-permission some readwrite a x", "user grant-role ann some", "put old 1",
-                            "put old 2", "put old 3", "compact 3", "auth enable"):
+                            "put old 2", "put old 3", "compact 3"):
                 cluster.etcdctl(*command.split())
+            with briefly_guarded(cluster):
+                cluster.etcdctl("auth", "enable")
             clients = self.connect(cluster, "ann")
             call, ids = clients[0], [[("cairn-request-id", str(uuid.uuid4()))] for _ in range(2)]
             lease, unused, other = (call("LeaseGrant", once, TTL=600).ID for once in (ids[0], (), ()))

@@ -10,6 +10,7 @@ import unittest
 import sharding_bank
 from cluster import Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
+from secure import briefly_guarded
 from sharding_bank import Bank, Client
 
 PRODUCTION = True
@@ -107,7 +108,8 @@ class Operator(unittest.TestCase):
                 again.call("kv/range", **EVERYTHING, revision=past - 1)
 
         with cluster:
-            store(cluster, "create", "shop", "--sharded", "--split-at=m", f"--root-password-file={password}")
+            with briefly_guarded(cluster) as login:
+                store(cluster, "create", "shop", "--sharded", "--split-at=m", f"--root-password-file={password}", login)
             shards_of(cluster, "shop", "m")
             report = json.loads(member.get("/status/report")[1])
             self.assertEqual({shard["range"]["first_key"] for shard in report["stores"][0]["shards"]}, {None})
@@ -121,8 +123,10 @@ class Operator(unittest.TestCase):
             keys = [shop.call("kv/range", **EVERYTHING, revision=at)["kvs"] for at in (past, 0)]
 
             cluster.etcdctl("--user=root:secret", "snapshot", "save", snapshot, on=door)
-            store(cluster, "create", "plain", f"--from={snapshot}")
-            store(cluster, "create", "sharded", f"--from={snapshot}", "--sharded", "--split-at=c")
+            self.assertIn("cairn user close", store(cluster, "create", "plain", f"--from={snapshot}", status=1))
+            with briefly_guarded(cluster) as login:
+                store(cluster, "create", "plain", f"--from={snapshot}", login)
+                store(cluster, "create", "sharded", f"--from={snapshot}", "--sharded", "--split-at=c", login)
             check("plain")
             check("sharded")
             self.assertIn("saved 4 stores", cluster.cairn("backup", archive).stdout)

@@ -9,6 +9,7 @@ import uuid
 from cluster import Cluster, run_cairn, wait_for
 from contents import EVERYTHING, encoded, text
 from membership_test import GrowingCluster
+from secure import briefly_guarded
 from sharding_bank import Client, Failed, put
 from sharding_operator_test import shards_of, store
 
@@ -70,7 +71,8 @@ class Recover(unittest.TestCase):
         with GrowingCluster(2, production=False) as cluster:
             survivor, password = cluster.members[0], cluster.folder / "password"
             password.write_text("secret")
-            shop = self.create(cluster, f"--root-password-file={password}")
+            with briefly_guarded(cluster) as login:
+                shop = self.create(cluster, f"--root-password-file={password}", login)
             shop.headers["Authorization"] = shop.call("auth/authenticate", name="root", password="secret")["token"]
             shop.call("lease/grant", ID=7, TTL=600)
             for key, lease in (("gone", 0), ("a", 7), ("b", 0), ("y", 0), ("z", 7)):

@@ -15,6 +15,7 @@ import uuid
 import needs
 from cluster import PATIENCE_S, wait_for
 from differential_test import load_messages
+from secure import briefly_guarded
 from sharded import STORE, ShardedCluster
 
 needs.modules("python3-grpcio python3-protobuf", "grpc", "google.protobuf")
@@ -241,7 +242,9 @@ class Sharding(unittest.TestCase):
         nobody = self.client()
         lease = nobody("LeaseGrant", TTL=600).ID
         nobody("Put", key=b"users/9", lease=lease)
-        etcdctl("auth", "enable")
+        self.assertIn("cairn user close", etcdctl("auth", "enable", check=False).stderr)
+        with briefly_guarded(self.cluster):
+            etcdctl("auth", "enable")
         self.addCleanup(etcdctl, "--user=root:root", "auth", "disable")
         ann = self.client(metadata=[("token", nobody("Authenticate", name="ann", password="ann").token)])
         self.refused("user name is empty", nobody, "Range", key=b"users/1")

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from cluster import BINARY, CUT_EARLY, PATIENCE_S, Cluster, Lines, free_ports, run_cairn, wait_for
-from secure import SecureCluster, switch_users_on
+from secure import SecureCluster, open_other_services, switch_users_on
 
 HEALTHY, DEGRADED, BAD_FLAG, FAILING, NO_REPORT = range(5)
 
@@ -103,6 +103,7 @@ class Status(unittest.TestCase):
     def test_users_and_certificates(self):
         with SecureCluster(size=2, extra=["--bcrypt-cost=4"], election_ms=1000) as cluster:
             member, other = cluster.members
+            open_other_services(cluster, *cluster.etcdctl_flags)
             flags = [endpoints(member), *cluster.authority.etcdctl_flags("client")]
             wait_for_status(NO_REPORT, "needs a login", *flags)
             wait_for_status(NO_REPORT, "password is wrong", *flags, "--user=ann:wrong", "--watch")

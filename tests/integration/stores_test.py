@@ -19,6 +19,7 @@ import needs
 from certificates import Authority
 from cluster import CUT_EARLY, PATIENCE_S, WITH_ZOOKEEPER, Cluster, Member, encode_json, free_ports, run_cairn, wait_for
 from contents import encoded
+from secure import briefly_guarded, open_other_services
 
 needs.modules("python3-etcd3", "etcd3", "grpc")
 
@@ -223,9 +224,10 @@ class Stores(unittest.TestCase):
         door = cluster.doors["saved", self.m1]
         for key in "abc":
             cluster.etcdctl("put", key, text_in=key * 1_000_000, on=door)
-        cluster.enable_users(door, "pw")
-        cluster.etcdctl("--user=root:pw", "snapshot", "save", str(backup), on=door)
-        self.assertIn("on m2 and m3", cluster.store("create", "copy", f"--from={backup}", "--members=m2,m3"))
+        with briefly_guarded(cluster) as login:
+            cluster.enable_users(door, "pw")
+            cluster.etcdctl("--user=root:pw", "snapshot", "save", str(backup), on=door)
+            self.assertIn("on m2 and m3", cluster.store("create", "copy", f"--from={backup}", "--members=m2,m3", login))
         copy = cluster.doors["copy", self.m1]
         saved, restored = (json.loads(cluster.etcdctl("--user=root:pw", "get", "a", "z", "-w=json", on=on))["kvs"]
                            for on in (door, copy))
@@ -331,8 +333,10 @@ class Users(unittest.TestCase):
         with cluster:
             cluster.create("a", "b", "--members=m2")
             doors = {"a": cluster.doors["a", m1], "b": cluster.doors["b", m2], "default": m2}
-            for name, door in doors.items():
-                cluster.enable_users(door, name)
+            cluster.enable_users(m2, "default")
+            open_other_services(cluster, "--user=root:default")
+            for name in "ab":
+                cluster.enable_users(doors[name], name)
             for name, own in doors.items():
                 token, login = token_of(own, name), json.dumps({"name": "root", "password": name}).encode()
                 for door in doors.values():
@@ -360,6 +364,7 @@ class Users(unittest.TestCase):
             cluster.put("k", "v")
             cluster.etcdctl("snapshot", "save", str(backup), on=m1)
             cluster.enable_users(m1, "default")
+            open_other_services(cluster, root)
             self.assertIn("bare is open to everybody", cluster.create("bare", root))
             self.assertIn("old is open to everybody", cluster.create("old", f"--from={backup}", root))
             file.write_text("\n")

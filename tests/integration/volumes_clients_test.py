@@ -22,7 +22,7 @@ import better_sqlite3
 import needs
 import volumes
 from cluster import BINARY, PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
-from secure import SecureCluster
+from secure import SecureCluster, briefly_guarded
 from volumes import LIBRARY, one, shell, stats
 
 needs.modules("python3-django", "django")
@@ -605,7 +605,8 @@ class Import(OnVolume):
     def test_a_password_and_a_symbolic_link(self):
         file, alias, password = (self.folder / name for name in ("real.db", "guarded.db", "secret"))
         password.write_text("word\n")
-        volumes.create(CLUSTER, "guarded", f"--root-password-file={password}")
+        with briefly_guarded(CLUSTER) as login:
+            volumes.create(CLUSTER, "guarded", f"--root-password-file={password}", login)
         shell(file, "pragma auto_vacuum=incremental", "create table t(x)", ROWS.format(900, 900),
               "delete from t where rowid > 7")
         file.chmod(0o644)

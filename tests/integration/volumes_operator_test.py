@@ -15,7 +15,7 @@ import needs
 import volumes
 from cluster import Cluster, Member, free_ports, run_cairn, wait_for
 from contents import EVERYTHING, encoded
-from secure import SecureCluster
+from secure import SecureCluster, briefly_guarded
 
 needs.modules("python3-etcd3", "grpc")
 
@@ -178,7 +178,8 @@ class OnOneCluster(unittest.TestCase):
 
     def test_a_reader_cannot_end_an_upload(self):
         member = self.cluster.members[0]
-        create(self.cluster, "closed", "--closed", "--members=m1")
+        with briefly_guarded(self.cluster) as login:
+            create(self.cluster, "closed", "--closed", "--members=m1", login)
         root = log_in(member, "closed", "root", (self.cluster.folder / "closed.db.password").read_text().strip())
         add_user(member, "closed", root, "ann", "READ")
         writer, commit = RawSession(self, member, "closed", token=root), {3: 1, 5: 4096, 12: 5}

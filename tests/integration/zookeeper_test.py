@@ -15,7 +15,7 @@ import needs
 from certificates import Authority
 from cluster import PATIENCE_S, WITH_ZOOKEEPER, Cluster, free_ports, run_cairn, wait_for
 from production import PASSWORD
-from secure import switch_users_on
+from secure import open_other_services, switch_users_on
 
 needs.modules("python3-kazoo python3-pure-sasl", "kazoo", "puresasl")
 
@@ -101,6 +101,7 @@ class ZooKeeper(unittest.TestCase):
 
             self.assertNotIn("open to everybody", status())
             switch_users_on(cluster.etcdctl)
+            open_other_services(cluster, "--user=root:root")
             wait_for(lambda: "port is open to everybody on m1 and m2" in status("--user=ann:ann"), "the note")
             members = json.loads(status("--user=ann:ann", "--json"))["members"]
             self.assertEqual([member["zookeeper_open"] for member in members], [True, True, False])

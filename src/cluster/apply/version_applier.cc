@@ -5,9 +5,16 @@
 #include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/cluster/apply/file_rights.h"
+#include "src/store/auth/closing.h"
 #include "src/store/command/command.h"
 
 namespace cairn::apply {
+namespace {
+
+// auth::kFromEtcdKey.
+constexpr version::Version kRestoredUsersClose = version::kSeventh;
+
+}  // namespace
 
 Result<std::string> VersionApplier::Apply(Context& context, command::Kind kind,
                                           std::string_view body) {
@@ -52,6 +59,12 @@ Result<std::string> VersionApplier::Agree(Context& context, std::string_view bod
   // This comes first, because the directory's observers judge running mounts after each grant.
   if (versions_.agreed() < kSeparateFileRights && *to >= kSeparateFileRights)
     KeepFileRights(users_, context.txn());
+  if (*to >= kRestoredUsersClose && context.store().System(auth::kFromEtcdKey).has_value()) {
+    context.txn().EraseSystem(auth::kFromEtcdKey);
+    // In any later version, clients may use further stores without a login.
+    if (versions_.agreed() < version::kManyGroups && users_.own_enabled())
+      auth::CloseByEnable(users_, context.txn());
+  }
   versions_.Agree(context.txn(), *to);
   cluster_.Changed();
   log::Info("the cluster has agreed on a version of its formats", {{"version", to->value}});

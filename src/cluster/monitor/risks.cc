@@ -169,8 +169,12 @@ void CheckAccess(const Report& report, Risks& found) {
                      {Problem::NOTE, "store_open",
                       TheStoresHave(open) +
                           " users switched off. Such a store is open to everybody, and anybody can "
-                          "become its root.",
-                      "Run `cairn user close`, or switch users on there.",
+                          "become its root." +
+                          (report.users() ? ""
+                                          : " The root of the default store can save and remove "
+                                            "all stores, also those with users of their own."),
+                      "`cairn user ls` shows what anybody may do. Run `cairn user close` to revoke "
+                      "that.",
                       "docs/operating/stores.md#keeping-tenants-apart"}});
   }
 }

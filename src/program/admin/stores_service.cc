@@ -198,10 +198,11 @@ class Service final : public StoresService {
   Change CreateFromSeed(member::NewStore& store, const ChangeCall& call) {
     const Result<Seeder::Seed> seed = co_await BuildSeed(store, call);
     if (!seed.ok()) co_return seed.status();
-    if (call.cancelled()) {
+    const bool in_vain = seed->users && !host_.group().directory().enabled();
+    if (call.cancelled() || in_vain) {
       seeder_.Remove(seed->root);
       seeder_.Remove(seed->number);
-      co_return ClientHasLeft();
+      co_return in_vain ? etcd::OwnUsersNeedTheClusters() : ClientHasLeft();
     }
     store.seed = seed->root != 0 ? seed->root : seed->number;
     const Result<StoreRecord> root = co_await Plant(store);

@@ -52,6 +52,8 @@ namespace cairn::etcd {
 struct ApiOptions {
   Limits limits;
   std::string_view front_page = {};  // HTML for GET /; must outlive the API
+  // For simulators of one store: it may switch its users on although the default store is open.
+  bool users_in_open_cluster = false;
 };
 
 class EtcdApi {
@@ -85,7 +87,7 @@ class EtcdApi {
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
                parts_.applier, member_, quota_, slices_, limits_),
         auth_(methods_, callers_, parts_.executor, parts_.store, parts_.directory, agreement_,
-              parts_.login, member_, parts_.await_user_copies),
+              parts_.login, member_, parts_.await_user_copies, parts_.cluster_is_open),
         cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
                  parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,

@@ -304,7 +304,7 @@ class StoreRun {
     if (made->open()) {
       std::fprintf(stderr,
                    "cairn: %s is open to everybody: the cluster's users do not apply there, and "
-                   "anybody can become its root. Switch users on in it now, or remove it and "
+                   "anybody can become its root. Run `cairn user close`, or remove it and "
                    "create it with --closed. See docs/operating/stores.md#keeping-tenants-apart\n",
                    name.c_str());
     }
@@ -468,8 +468,8 @@ std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
   create.insert(
       create.end(),
       {{"closed", "",
-        "enable authentication, and print a password for root; without this, an empty one is open "
-        "to all until the cluster is closed"},
+        "give it users of its own, and print a password for its root; the default store must have "
+        "authentication on"},
        {"root-password-file", "FILE", "like --closed, but read root's password from this file"},
        {"from", "FILE", "begin with a backup from `cairn backup`"},
        {"from-store", "NAME", "the store to take from the backup; default: the new one's name"}});

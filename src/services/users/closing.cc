@@ -35,6 +35,13 @@ Result<std::map<std::string, std::string>> WhatIsOpen(frontend::RootClient& clus
   return open;
 }
 
+Result<bool> HasUsers(frontend::RootClient& cluster) {
+  const Result<std::string> answer = cluster.Ask("/etcdserverpb.Auth/AuthStatus", {});
+  if (!answer.ok()) return answer.status();
+  etcdserverpb::AuthStatusResponse status;
+  return status.ParseFromString(*answer) && status.enabled();
+}
+
 client::Printed WhoWouldBeRefused(frontend::RootClient& cluster, bool has_users) {
   std::vector<std::string> guarded;
   const auto open = WhatIsOpen(cluster, has_users, &guarded);
@@ -97,18 +104,28 @@ Result<bool> IsClosed(UserCalls& calls) {
                 "this member is too old; upgrade all members first");
 }
 
+Result<std::string> RightsOfAnybody(UserCalls& calls) {
+  const Result<bool> has_users = HasUsers(calls.cluster());
+  if (!has_users.ok()) return has_users.status();
+  if (!*has_users) return std::string("all");
+  std::vector<std::string> guarded;
+  const auto open = WhatIsOpen(calls.cluster(), /*has_users=*/true, &guarded);
+  if (!open.ok()) return open.status();
+  std::string rights;
+  for (const auto& [store, right] : *open) rights += "readwrite " + right + ", ";
+  return rights + "readwrite each new store and volume";
+}
+
 client::Printed CloseCluster(const frontend::Invocation& call, UserCalls& calls) {
   // The members of a new cluster need a moment to agree on their version.
   (void)calls.cluster().Ask(frontend::kGetClosedCall);
   const Result<bool> closed = IsClosed(calls);
   if (!closed.ok()) return closed.status();
   if (!*closed) {
-    const Result<std::string> answer = calls.cluster().Ask("/etcdserverpb.Auth/AuthStatus", {});
-    if (!answer.ok()) return answer.status();
-    etcdserverpb::AuthStatusResponse status;
-    const bool has_users = status.ParseFromString(*answer) && status.enabled();
-    if (Status s = ShowAndAsk(call, calls, has_users); !s.ok()) return s;
-    if (Status s = has_users ? OkStatus() : PrepareRoot(call, calls); !s.ok()) return s;
+    const Result<bool> has_users = HasUsers(calls.cluster());
+    if (!has_users.ok()) return has_users.status();
+    if (Status s = ShowAndAsk(call, calls, *has_users); !s.ok()) return s;
+    if (Status s = *has_users ? OkStatus() : PrepareRoot(call, calls); !s.ok()) return s;
   }
   // A repetition waits until all stores have the users.
   const auto done =

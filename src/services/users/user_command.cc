@@ -49,8 +49,9 @@ Printed Row(UserCalls& calls, const std::string& who) {
 
 Printed Add(const Invocation& call, UserCalls& calls) {
   const std::string& name = call.operands[0];
-  if (name.empty() || name.find(':') != name.npos)
+  if (name.find(':') != name.npos)
     return Invalid("a user needs a name without a colon; give a password by --new-password-file");
+  if (Status s = CheckNewName(name); !s.ok()) return s;
   if (Has(calls.users(), name))
     return Status(StatusCode::kAlreadyExists, "the user " + Quoted(name) + " already exists");
   if (Status s = calls.Add(call, name); !s.ok()) return s;
@@ -67,13 +68,19 @@ Printed List(const Invocation& call, UserCalls& calls) {
   for (const std::string& who : call.operands) {
     if (Status s = CheckExists(calls, who); !s.ok()) return s;
   }
-  const Result<client::Listing> listing = calls.Describe(names);
+  Result<client::Listing> listing = calls.Describe(names);
   if (!listing.ok()) return listing.status();
   if (call.On("json")) return client::JsonList("users", listing->objects());
   const Result<bool> closed = IsClosed(calls);
-  return listing->Table() + (!closed.ok() ? ""
-                             : *closed    ? "The cluster is closed.\n"
-                                          : "The cluster is not closed; see `cairn user close`.\n");
+  if (!closed.ok()) return listing->Table();
+  if (*closed) return listing->Table() + "The cluster is closed.\n";
+  if (call.Is("status"))
+    return listing->Table() + "The cluster is not closed; see `cairn user close`.\n";
+  const Result<std::string> open = RightsOfAnybody(calls);
+  if (!open.ok()) return open.status();
+  listing->Add({std::string("(anybody)"), std::string("-"), *open});
+  return listing->Table() +
+         "The cluster is not closed. `cairn user close` revokes the permissions of (anybody).\n";
 }
 
 Printed SetPassword(const Invocation& call, UserCalls& calls) {
@@ -120,7 +127,12 @@ Result<std::vector<auth::Permission>> ParseRights(std::string_view access,
 
 Status PrepareRole(UserCalls& calls, const std::string& who) {
   const std::string role = RoleFor(who);
-  if (who.starts_with(kRoleMark)) return calls.Change("RoleAdd", {role}, Reason::kRoleExists);
+  if (role == auth::kRoot) return Invalid("the role root may do everything already");
+  if (who.starts_with(kRoleMark)) {
+    if (Has(calls.roles(), role)) return OkStatus();
+    if (Status s = CheckNewName(role); !s.ok()) return s;
+    return calls.Change("RoleAdd", {role}, Reason::kRoleExists);
+  }
   if (Status s = CheckExists(calls, who); !s.ok()) return s;
   const auto roles = calls.RolesOf(who);
   if (!roles.ok() || Has(*roles, role)) return roles.status();
@@ -254,8 +266,9 @@ frontend::Command UserCommand() {
 store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME,
 zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store.
 
-The permissions apply once the cluster is closed. With authentication on, this command needs the
-role root, except for `status` and `passwd` of yourself. See docs/operating/users.md.)",
+The permissions apply once `close` or `etcdctl auth enable` has closed the cluster. With
+authentication on, this command needs the role root, except for `status` and `passwd` of yourself.
+See docs/operating/users.md.)",
       {{"create|add", "NAME", "add a user", WithUsers<Add>},
        {"ls", "", "list users and roles with their permissions", WithUsers<List>},
        {"status", "[WHO...]", "show yourself, or the named users and roles",

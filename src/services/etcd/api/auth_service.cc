@@ -12,14 +12,28 @@
 #include "src/services/etcd/state/appliers/membership_applier.h"
 #include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/etcd/errors.h"
+#include "src/store/auth/closing.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
+namespace {
+
+// auth::kAndClose.
+constexpr version::Version kEnableCloses = version::kSeventh;
+
+}  // namespace
+
+Status OwnUsersNeedTheClusters() {
+  return {StatusCode::kFailedPrecondition, Reason::kOther,
+          "a store's own users cannot guard it while the default store is open, because anybody "
+          "can then save or remove it. Run `cairn user close` first; `cairn user open` then opens "
+          "the other stores again, if they must stay open"};
+}
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
                          const mvcc::Store& store, const auth::Directory& directory,
                          Agreement& agreement, auth::Login& login, const ThisMember& member,
-                         AwaitUserCopies await_copies)
+                         AwaitUserCopies await_copies, std::function<bool()> cluster_is_open)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
@@ -28,7 +42,8 @@ AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor
       agreement_(agreement),
       login_(login),
       member_(member),
-      await_copies_(std::move(await_copies)) {
+      await_copies_(std::move(await_copies)),
+      cluster_is_open_(std::move(cluster_is_open)) {
   if (await_copies_) {
     methods.HandleWithLeader(methods.Declare(frontend::kGetClosedCall), this,
                              &AuthService::GetClosed);
@@ -126,6 +141,8 @@ void AuthService::AuthStatus(const http::CallInfo& info, std::string_view messag
 }
 
 void AuthService::AuthEnable(const http::CallInfo& info, std::string_view, http::UnaryCall call) {
+  if (!await_copies_ && !directory_.enabled() && cluster_is_open_())
+    return call.Fail(ToEtcdError(OwnUsersNeedTheClusters()));
   ChangeAsAsked<command::Kind::kAuthEnable>(info, DrawSecret(), std::move(call));
 }
 
@@ -157,13 +174,24 @@ void AuthService::ProposeChange(Change change, http::UnaryCall call) {
       deadline, [this, change = std::move(change), call](const Status& reached) mutable {
         if (call.cancelled()) return;
         if (!reached.ok()) return call.Fail(reached);
-        std::string command;
-        ProposeCommand(
-            methods_.proposer(), change.kind, change.conditions, change.deadline, change.message,
-            &command,
-            [this, kind = change.kind, until = change.deadline, call](Result<std::string> reply) {
-              AnswerChange(kind, until, std::move(reply), call);
-            });
+        if (change.kind != command::Kind::kAuthEnable || !await_copies_)
+          return ProposeNow(change, call);
+        // A member that is behind may not know the agreed version.
+        methods_.CatchUp(change.deadline, [this, change, call](const Status& fresh) mutable {
+          if (!fresh.ok()) return call.Fail(ToEtcdError(fresh));
+          if (agreement_.Check(kEnableCloses).ok()) change.message += auth::kAndClose;
+          ProposeNow(change, call);
+        });
+      });
+}
+
+void AuthService::ProposeNow(const Change& change, const http::UnaryCall& call) {
+  std::string command;
+  ProposeCommand(
+      methods_.proposer(), change.kind, change.conditions, change.deadline, change.message,
+      &command,
+      [this, kind = change.kind, until = change.deadline, call](Result<std::string> reply) {
+        AnswerChange(kind, until, std::move(reply), call);
       });
 }
 
@@ -172,7 +200,8 @@ void AuthService::AnswerChange(command::Kind kind, env::Time deadline, Result<st
                                http::UnaryCall call) {
   using enum command::Kind;
   const bool only_adds = kind == kUserAdd || kind == kRoleAdd || kind == kUserGrantRole;
-  const bool waits = await_copies_ && (directory_.closed() || kind == kSetClosed) &&
+  const bool waits = await_copies_ &&
+                     (directory_.closed() || kind == kSetClosed || kind == kAuthDisable) &&
                      (reply.ok() || reply.status().code() == StatusCode::kFailedPrecondition);
   auto answer = [only_adds, reply = std::move(reply), call](const Status& copied) mutable {
     if (!copied.ok() && !only_adds) return call.Fail(copied);

@@ -25,13 +25,18 @@ namespace cairn::etcd {
 using AwaitUserCopies =
     std::function<void(env::Time deadline, std::function<void(const Status&)> done)>;
 
+// The refusal of a named store's own users while the default store is open. Anybody could then save or
+// remove that store, or become the cluster's root.
+Status OwnUsersNeedTheClusters();
+
 class AuthService {
  public:
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
   AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
               const mvcc::Store& store, const auth::Directory& directory, Agreement& agreement,
-              auth::Login& login, const ThisMember& member, AwaitUserCopies await_copies);
+              auth::Login& login, const ThisMember& member, AwaitUserCopies await_copies,
+              std::function<bool()> cluster_is_open);
   AuthService(const AuthService&) = delete;
   AuthService& operator=(const AuthService&) = delete;
 
@@ -62,6 +67,7 @@ class AuthService {
   };
   // Proposes a change once all members know such changes.
   void ProposeChange(Change change, http::UnaryCall call);
+  void ProposeNow(const Change& change, const http::UnaryCall& call);
   void AnswerChange(command::Kind kind, env::Time deadline, Result<std::string> reply,
                     http::UnaryCall call);
   // For methods whose message is the command.
@@ -84,7 +90,8 @@ class AuthService {
   Agreement& agreement_;
   auth::Login& login_;
   const ThisMember& member_;
-  const AwaitUserCopies await_copies_;
+  const AwaitUserCopies await_copies_;           // only the default store has it
+  const std::function<bool()> cluster_is_open_;  // as in Parts
 };
 
 }  // namespace cairn::etcd

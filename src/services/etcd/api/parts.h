@@ -66,6 +66,8 @@ struct Parts {
   std::function<bool()> expects_leader = [] { return false; };
   KeysElsewhere elsewhere = {};
   AwaitUserCopies await_user_copies = {};  // only for the default store
+  // Whether the default store's authentication is off. Only a named store asks.
+  std::function<bool()> cluster_is_open = [] { return false; };
 };
 
 }  // namespace cairn::etcd

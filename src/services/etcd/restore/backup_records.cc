@@ -7,6 +7,7 @@
 
 #include "src/base/quoted.h"
 #include "src/cluster/version/versions.h"
+#include "src/store/auth/closing.h"
 #include "src/store/auth/login/bcrypt.h"
 #include "src/store/auth/login/bcrypt_cost.h"
 #include "src/store/lease/lessor.h"
@@ -171,6 +172,7 @@ void WriteRecords(const BackupRecords& records, const LeasedKeys& keys, mvcc::St
     // Earlier versions do not know users.
     versions.Agree(txn, version::kGuardedCommands);
     WriteAuth(records, txn);
+    txn.SetSystem(auth::kFromEtcdKey, {});
   }
   WriteLeases(records, keys, lessor, *store.observers().lease, txn);
   txn.Commit();

@@ -102,6 +102,10 @@ Parts StoreApi::PartsOf(const Surroundings& around) {
       .expects_leader = [this] { return named() && leader_due_ > group_.env().executor.Now(); },
       .elsewhere = around.elsewhere,
       .await_user_copies = around.await_user_copies,
+      .cluster_is_open =
+          [this, asks = !around.options.users_in_open_cluster] {
+            return asks && !host_.users().enabled();
+          },
   };
 }
 

@@ -2,6 +2,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/state/answer.h"
+#include "src/store/auth/closing.h"
 #include "src/store/auth/own_password.h"
 #include "src/store/auth/rights.h"
 #include "src/store/auth/signed_on.h"
@@ -69,17 +70,23 @@ Status ParseAndDo(Directory& directory, apply::Context& context, std::string_vie
 }
 
 Status Enable(Directory& directory, apply::Context& context, std::string_view secret) {
-  if (secret.size() == auth::kSecretBytes + 1 && secret.back() == kOnlyIfEnabled) {
-    if (!directory.own_enabled()) return OkStatus();
-    secret.remove_suffix(1);
-  }
+  const char mark = secret.size() == auth::kSecretBytes + 1 ? secret.back() : '\0';
+  if (mark == kOnlyIfEnabled || mark == auth::kAndClose) secret.remove_suffix(1);
   if (secret.size() != auth::kSecretBytes) return command::Malformed();
-  return directory.Enable(context.txn(), secret);
+  const bool was_on = directory.own_enabled();
+  if (mark == kOnlyIfEnabled && !was_on) return OkStatus();
+  if (Status s = directory.Enable(context.txn(), secret); !s.ok()) return s;
+  // Some programs repeat `auth enable` at each start. That must not end what an operator has left
+  // open.
+  if (mark == auth::kAndClose && !was_on) auth::CloseByEnable(directory, context.txn());
+  return OkStatus();
 }
 
 Status Disable(Directory& directory, apply::Context& context, std::string_view body) {
   if (!body.empty()) return command::Malformed();
-  if (directory.closed()) {
+  if (auth::IsClosedByEnable(directory, context.store())) {
+    if (Status s = directory.SetClosed(context.txn(), false); !s.ok()) return s;
+  } else if (directory.closed()) {
     return {StatusCode::kFailedPrecondition, Reason::kOther,
             "the cluster is closed; run `cairn user open` first"};
   }
@@ -89,6 +96,8 @@ Status Disable(Directory& directory, apply::Context& context, std::string_view b
 
 Status SetClosed(Directory& directory, apply::Context& context, std::string_view body) {
   if (!body.empty() && body != auth::kClosedMessage) return command::Malformed();
+  if (!body.empty() && auth::IsClosedByEnable(directory, context.store()))
+    context.txn().SetSystem(auth::kClosedKey, {});
   return directory.SetClosed(context.txn(), !body.empty());
 }
 
