@@ -197,7 +197,7 @@ class RepositoryTest(unittest.TestCase):
             self.assertIn("no finished backup", self.cairn("repository", "check", place, status=1))
             self.back_up(cluster, place)
             self.cairn("repository", "prune", "--keep=last=1", place)
-            remedies = {'"shop" cannot': "--without=shop", '"default" cannot': "--store=shop",
+            remedies = {'"shop" cannot': "--without=shop", '"default" cannot': "--store=shop --without=default",
                         '"files" cannot': "--without=files", "would lack bytes": "--backup=1"}
             causes = set()
             for pack in sorted(folder.glob("data/*/*")):
@@ -206,7 +206,9 @@ class RepositoryTest(unittest.TestCase):
                 told = self.cairn(*restore, status=1)
                 self.assertIn(f"{pack.name} is missing", told)
                 causes.add(cause := next(cause for cause in remedies if cause in told))
-                self.cairn(*restore, remedies[cause])
+                if cause == '"default" cannot':
+                    self.assertIn("the store would be open", self.cairn(*restore, "--store=shop", status=1))
+                self.cairn(*restore, *remedies[cause].split())
                 aside.rename(pack)
             self.assertEqual(causes, set(remedies))
             self.assertEqual(self.listed(place)[0]["pinned_by"], "restore")
