@@ -196,8 +196,9 @@ class Sites(unittest.TestCase):
                 self.assertTrue(kept_sites.read(site) == kept_sites.expected())
                 kept_sites.change(site, "today")
                 self.assertTrue(kept_sites.read(site) == kept_sites.expected((*kept_sites.CHANGES, "today")))
-                for words in ("backup", "repository check"):
-                    must(site, *words.split(), *site.repository)
+                must(site, "backup", *site.repository)
+                checked = run_cairn("repository", "check", *site.repository)
+                self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
 
 
 if __name__ == "__main__":

@@ -33,7 +33,6 @@ class Site(S3Cluster):
         self.member.extra += [f"--disk={self.member.disk}", *(f"--backup-{flag[2:]}" for flag in self.repository)]
 
     def __enter__(self):
-        self.watchdog.start()
         return self
 
     def make(self):
@@ -73,7 +72,7 @@ class Site(S3Cluster):
         self.member.initial_cluster = ""
         self.start()
         await_site(self, "standby", len(CHANGES))
-        must(self, "standby", "promote", "--yes", *self.repository)
+        must(self, "standby", "promote", "--yes")
         self.wait_serving()
 
     def restore(self):
