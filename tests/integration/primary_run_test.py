@@ -310,6 +310,8 @@ class Secure(unittest.TestCase):
             made = run_cairn("store", "create", "shop", f"--endpoints={cluster.members[0].endpoint()}",
                              *cluster.etcdctl_flags)
             self.assertEqual(made.returncode, 0, made)
+            granted = cluster.change_users("grant", "ann", "readwrite", "store:shop", *cluster.etcdctl_flags)
+            self.assertEqual(granted.returncode, 0, granted)
             self.assertRegex(run("--user=ann:ann", "--lock=job", "--store=shop").stdout, "^job/")
 
 

@@ -13,6 +13,7 @@ import needs
 from certificates import Authority, openssl
 from cluster import BINARY, PATIENCE_S, Cluster, free_ports, run_cairn, wait_for
 from debian_etcd import ENVIRONMENT, Etcd
+from secure import open_other_services
 
 needs.program("etcd-server", "etcd")
 
@@ -184,6 +185,7 @@ class Runbook(unittest.TestCase):
                 cluster.etcdctl_flags = authority.etcdctl_flags(name)
                 for command in ("user add root:lost", "user grant-role root root", "auth enable", "put k v"):
                     etcdctl(endpoint, *command.split())
+                open_other_services(cluster, *authority.etcdctl_flags("root"))  # for the store's own root to begin
             cluster.has_users = True
             for name, endpoint in endpoints.items():
                 openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "1",
