@@ -336,6 +336,7 @@ class Closed(unittest.TestCase):
                 self.assertIn("only root", run_cairn("restore", source, f"--store={saved}", *own).stdout)
                 alone.__enter__()
                 self.assertEqual([alone.puts(store, each) for each in ("", alone.token(store, "root"))], [False, True])
+                self.assertIn("is closed", alone.user("ls"))
 
     def test_a_recovered_store_waits_for_the_users(self):
         with Site(2) as site:

@@ -17,6 +17,7 @@
 #include "src/cluster/version/versions.h"
 #include "src/program/offline/skipping.h"
 #include "src/services/etcd/restore/without_keys.h"
+#include "src/store/auth/closing.h"
 #include "src/store/auth/records.h"
 #include "src/store/mvcc/files/files_home.h"
 
@@ -254,26 +255,33 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     const membership::Cluster cluster(options_.identity.cluster, store, {});
     const auto saved_auth = store.System(auth::kStateKey);
     const auth::State auth_state = saved_auth ? auth::DecodeState(*saved_auth) : auth::State();
+    auth::Directory users(store);
     mvcc::WriteTxn& txn = store.Begin({Term(1), store.applied().index.Next()});
     if (closing_root_ && !auth_state.enabled) KeepRoot(*closing_root_, auth_state, txn);
     if (options_.skips) txn.SetSystem(mvcc::kSkipDueRecord, "");
     versions.Agree(txn, speaks.highest);
     for (const auto& [id, count] : copies_) version::Versions::Publish(txn, id, speaks);
+    // One store with its own users begins a new cluster, of which nothing has been open so far.
+    if (!archive_.store.empty() && users.own_enabled() && !users.closed()) {
+      if (speaks.highest >= version::kSeventh) {
+        auth::CloseByEnable(users, txn);
+      } else if (speaks.highest >= version::kClosedClusters) {
+        std::ignore = users.SetClosed(txn, true);  // as in CloseByEnable
+      }
+    }
     CHECK(placement::MapRecords(store).Apply(placement::Replace{map_}, cluster, txn).ok());
     txn.Commit();
   }
 
-  // A store of a closed cluster must not come back open. Unless it is the default store now, only
-  // closing the new cluster guards it.
+  // A store of a closed cluster must not come back open, so the new cluster is closed too.
   void KeepRoot(auth::User root, auth::State state, mvcc::WriteTxn& txn) {
-    const bool closes = restored_.stores.front().kind != placement::kEtcdKind;
     state.enabled = true;
     root.since = ++state.revision;
-    root.id = closes ? root.since : 0;
+    root.id = root.since;
     root.roles = {std::string(auth::kRoot)};
     txn.SetSystem(auth::kStateKey, auth::Encode(state));
     txn.SetSystem(RootUserKey(), auth::Encode(root));
-    if (closes) txn.SetSystem(auth::kClosedKey, {});
+    txn.SetSystem(auth::kClosedKey, {});
     restored_.kept_root = true;
   }
 
