@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "src/cluster/apply/trust_applier.h"
+#include "src/cluster/trust/promotion.h"
 #include "src/store/mvcc/store_harness.h"
 
 namespace cairn::trust::change_test {
@@ -331,6 +332,25 @@ TEST_F(TrustTest, TheEditionFollowsTheRecordedKeysOnlyOnceTheyCount) {
   EXPECT_TRUE(PeersOf(record()).contains({"own", "gateway"}));
   ASSERT_TRUE(Do(Revoke{"own"}, "boss").ok());
   EXPECT_EQ(bulletin().peer_revoked, Names{"own"});
+}
+
+TEST_F(TrustTest, APromotedStandbyAdmitsTheClientsOfItsSiteUnderASharedCa) {
+  ASSERT_TRUE(Certifies("anna", "ended here", "anna").ok());
+  Record site = record();
+  site.certificates["good"] = {"ben", "ca1", kNow};
+  site.certificates["ended there"] = {"ben", "ca1", kNow, /*revoked=*/true};
+  site.certificates["foreign"] = {"ben", "other ca", kNow};
+  site.hand_made = {{"app", {"balancer", false}}, {"machine", {"gateway", true}}};
+  ASSERT_TRUE(Do(Revoke{"ended here"}, "anna").ok());
+  EXPECT_EQ(codec::Encode(WithClientsOf(record(), site)), codec::Encode(record())) << "format 6";
+  ASSERT_TRUE(Do(AdmitOnlyRecorded()).ok());
+  Holders clients = ClientsOf(record());
+  clients.emplace("good", "ben");
+  clients.emplace("app", "balancer");
+  const Record promoted = WithClientsOf(record(), site);
+  EXPECT_EQ(ClientsOf(promoted), clients);
+  EXPECT_EQ(PeersOf(promoted), PeersOf(record()));
+  EXPECT_GT(promoted.edition, record().edition);
 }
 
 TEST_F(TrustTest, OnlyAMemberThatHasAnnouncedItsLeaveCanSayThatItsKeysAreErased) {

@@ -15,7 +15,7 @@
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/lineage.h"
 #include "src/cluster/placement/map_commands.h"
-#include "src/cluster/trust/record.h"
+#include "src/cluster/trust/promotion.h"
 #include "src/objects/ledger/following.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/offline/skipping.h"
@@ -212,8 +212,15 @@ class Switching {
     if (plan_.skips && offline::HasTokens(store.kind))
       records[SystemKey(mvcc::kSkipDueRecord)] = "";
     if (store.group != kFirstGroup) return records;
-    records[SystemKey(trust::kRecordName)] = std::nullopt;
+    const std::string trust_key = SystemKey(trust::kRecordName);
+    records[trust_key] = std::nullopt;
     for (const auto& [name, value] : plan_.records) records[SystemKey(name)] = value;
+    std::string bytes;
+    const Result<bool> found = set.Get(mvcc::Family::kSystem, trust_key, &bytes);
+    if (!found.ok()) return found.status();
+    std::optional<std::string>& own = records[trust_key];
+    if (const auto followed = codec::Parse<trust::Record>(bytes); followed && own)
+      own = codec::Encode(trust::WithClientsOf(trust::DecodeRecord(own), *followed));
     return records;
   }
 
