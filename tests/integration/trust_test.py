@@ -219,6 +219,20 @@ class Trust(unittest.TestCase):
         wait_for(lambda: later.with_suffix(".id").read_text() in m1.must("cairn", "cert", "ls") and
                  m1.accepts(2379, later), "a certificate that is newer than the backup works")
 
+        # Here the cluster keeps its id, as it does if several members restore one backup again.
+        m1.process.terminate()
+        copy, last = shutil.copytree(m1.home / "data", self.folder / "copy"), self.folder / "last"
+        m1.start()
+        self.assertEqual(m1.certify("anna", last, root), 0)
+        its_id = last.with_suffix(".id").read_text()
+        wait_for(lambda: its_id.encode() in bytes_of(m1.pki / "certificates"), "the folder remembers it")
+        m1.process.terminate()
+        shutil.rmtree(m1.home / "data")
+        m1.must("cairn", "recover", f"--data-dir={copy.rename(m1.home / 'data')}", "--yes")
+        m1.start()
+        wait_for(lambda: its_id in m1.must("cairn", "cert", "ls") and m1.accepts(2379, last),
+                 "a certificate that is newer than the copy works")
+
     def check_made_by_hand(self) -> None:
         m1, made = self.m1, self.folder / "made"
         wait_for((m1.pki / "ca.pem.admitted").exists, "only recorded keys count")

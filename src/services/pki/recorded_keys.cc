@@ -14,7 +14,7 @@ namespace {
 // The others' Keepers look at the record twice a second.
 constexpr env::Duration kUntilOthersAdmit = env::seconds(1);
 constexpr env::Duration kHandshakeTimeout = env::seconds(3);
-// A ClusterId and a trust::Recall.
+// The cluster's identity and a trust::Recall. Its id will not do: two restores of one backup share that.
 constexpr char kCertificatesFile[] = "certificates";
 
 // Ends with the handshake, and sends nothing.
@@ -116,21 +116,21 @@ env::Routine<Status> RecordedKeys::BeginLists(background::Job& job) {
 env::Routine<Status> RecordedKeys::RecallCertificates(background::Job& /*job*/) {
   if (!parts_.HasLeader() || !parts_.host.group().versions().Allows(trust::kRecordedKeys))
     co_return OkStatus();
-  const ClusterId cluster = parts_.cluster().id();
+  const uint64_t identity = parts_.host.identity();
+  if (identity == 0) co_return OkStatus();
   const std::string name = kCertificatesFile;
   if (remembered_.empty()) {
     const Result<std::string> bytes = co_await parts_.ReadFile(name);
-    const auto earlier =
-        codec::Parse<std::pair<ClusterId, trust::Recall>>(bytes.ok() ? *bytes : "");
+    const auto earlier = codec::Parse<std::pair<uint64_t, trust::Recall>>(bytes.ok() ? *bytes : "");
     // Either also waits until this member has caught up, so the file never goes back.
     const auto change =
-        earlier && earlier->first != cluster ? parts_.Submit(earlier->second) : parts_.Read();
+        earlier && earlier->first != identity ? parts_.Submit(earlier->second) : parts_.Read();
     const Result<trust::Record> changed = co_await change;
     if (!changed.ok()) co_return OkStatus();
   }
   const trust::Record& record = parts_.Stored();
   const std::string bytes =
-      codec::Encode(cluster, trust::Recall{record.certificates, record.hand_made});
+      codec::Encode(identity, trust::Recall{record.certificates, record.hand_made});
   if (bytes == remembered_) co_return OkStatus();
   const Status written = co_await parts_.InFolder(&Folder::Update, name, bytes);
   if (written.ok()) remembered_ = bytes;
