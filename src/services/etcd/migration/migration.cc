@@ -71,7 +71,9 @@ class Attempt {
     Settle(options_.identity.first_members.size() > 1, &records_);
     const auto point = member_.history().Finish(records_);
     if (!point.ok()) return point.status();
-    const std::string origin = std::to_string(source_.cluster()) + Fingerprint(records_, *point);
+    // Release 0.5.0 made another state of the same users, which never closes the cluster.
+    const std::string origin = std::to_string(source_.cluster()) + Fingerprint(records_, *point) +
+                               (records_.has_auth() ? ",closes" : "");
     return Await<Status>(loop_, [&](auto done) { member_.Finish(records_, *point, origin, done); });
   }
 

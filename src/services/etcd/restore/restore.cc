@@ -13,7 +13,7 @@ namespace cairn::etcd::restore {
 namespace {
 
 // Must change whenever a program makes another state of the same backup.
-constexpr std::string_view kOriginSalt = "cairn: a restored state without a secret or idle hashes";
+constexpr std::string_view kOriginSalt = "cairn: a restored state whose users close the cluster";
 
 class Restoring : public std::enable_shared_from_this<Restoring> {
  public:
