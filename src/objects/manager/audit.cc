@@ -22,6 +22,12 @@ bool IsSameCopy(const pb::Copy& a, const pb::Copy& b) {
   return a.disk() == b.disk() && a.generation() == b.generation();
 }
 
+// Such a copy will never answer. The record keeps it only until the survey of that disk gets there.
+bool IsOnRemovedDisk(const pb::Copy& copy, const NodeRecords& nodes) {
+  const pb::DiskRecord* const disk = FindDisk(nodes, copy.disk()).disk;
+  return disk != nullptr && disk->state() == pb::DiskRecord::REMOVED;
+}
+
 struct AskedCopy {
   pb::Copy copy;
   std::optional<FileState> file;  // not set: no answer
@@ -122,7 +128,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
         co_await VerifyCopies(context, number, *extent, *live, depth, disk);
     bool damage = false;
     for (const AskedCopy& one : asked) {
-      outcome.unanswered |= !one.file;
+      outcome.unanswered |= !one.file && !IsOnRemovedDisk(one.copy, context.nodes());
       if (one.file) outcome.read_blocks += CountBlocks(KeptBlocks(*extent, one.copy, *live));
       if (one.file && one.file->bad.empty()) outcome.whole.push_back(one.copy);
       damage |= one.file && !one.file->bad.empty();
