@@ -150,10 +150,11 @@ class Programs(JobTest):
     def test_grep(self):
         self.write("in/other", b"c\t3\n")
         self.assertEqual(self.succeeds("-mapper", "grep a | cut -f 2"), b"2\t\n")
-        for mapper in "grep a", "cat | grep a", "bash -c 'cat | grep a'":
+        for mapper in "grep a", "cat | grep a", "bash -c 'cat | grep a'", "sh -c 'grep a'":
             self.assertEqual(self.succeeds("-mapper", mapper), b"a\t2\n")
-        self.fails(1, ["-mapper", "sh -c 'grep a'"], "in/other", "status 1", TOLERANT.removeprefix("-D"))
-        self.assertEqual(self.succeeds("-mapper", "sh -c 'grep a'", TOLERANT), b"a\t2\n")
+        self.fails(1, ["-mapper", "sh -c ':; grep a'"], "in/other", "status 1", TOLERANT.removeprefix("-D"))
+        self.fails(1, ["-mapper", "bash -c 'grep a <missing'"], "status 1")
+        self.assertEqual(self.succeeds("-mapper", "sh -c ':; grep a'", TOLERANT), b"a\t2\n")
 
     def test_a_crashed_stage_fails_the_job(self):
         for option in "-mapper", "-combiner", "-reducer":

@@ -66,7 +66,7 @@ class AttemptChildren final : public ChildPrograms {
          .timeout = spec_.timeout,
          .reporter_prefix = spec_.reporter_prefix,
          .stages = std::move(pipes.stages),
-         .is_grep = IsGrep(step.words),
+         .is_grep = pipes.is_grep || IsGrep(step.words),
          .pipefail = spec_.pipefail,
          .task = (task_.is_map ? "map " : "reduce ") + std::to_string(task_.index),
          .confinement = setting_.confinement,

@@ -130,10 +130,12 @@ TEST_F(ChildProgramsTest, AStageThatIsNoLongerNeededHasNotFailed) {
 }
 
 TEST_F(ChildProgramsTest, OnlyAGrepMayEndWithStatusOne) {
-  EXPECT_EQ(Run("cat | grep a").status(), OkStatus());
-  for (const char* script :
-       {"false | grep a", "cat | grep a missing", "cat | grep a ; false", "false && cat | grep a",
-        "! echo a | grep a", "loggrep() { false; } ; loggrep | cat"}) {
+  for (const char* script : {"cat | grep a", "A=b grep -E 'a|b' 2> /dev/null"}) {
+    EXPECT_EQ(Run(script).status(), OkStatus()) << script;
+  }
+  for (const char* script : {"false | grep a", "cat | grep a missing", "cat | grep a ; false",
+                             "false && cat | grep a", "grep a ; false", "grep a || false",
+                             "! echo a | grep a", "loggrep() { false; } ; loggrep | cat"}) {
     EXPECT_EQ(Run(script).status().code(), StatusCode::kAborted) << script;
   }
 }

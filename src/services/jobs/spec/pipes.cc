@@ -2,6 +2,7 @@
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <initializer_list>
@@ -48,6 +49,7 @@ class PipeScanner {
   const std::vector<Place>& places() const { return places_; }
   bool has_hidden_pipe() const { return has_hidden_pipe_; }
   bool has_inner_pipe() const { return has_inner_pipe_; }  // in a compound command
+  bool has_one_command() const { return commands_ == 1; }
 
  private:
   // The script, or a compound command in it.
@@ -86,6 +88,7 @@ class PipeScanner {
     begins_command_ = true;
     Level& level = levels_.back();
     const std::optional<size_t> begin = std::exchange(level.stage, std::nullopt);
+    if (begin) ++commands_;
     if (level.hidden && !last) has_hidden_pipe_ = true;
     if (level.hidden || (last && level.pipe.empty())) return;
     sure_ = sure_ && begin.has_value();
@@ -171,6 +174,7 @@ class PipeScanner {
   std::vector<Level> levels_{1};
   bool begins_command_ = true;
   size_t word_end_ = 0;
+  size_t commands_ = 0;  // that have ended, on any level
   std::vector<Place> places_;
   bool has_hidden_pipe_ = false;
   bool has_inner_pipe_ = false;
@@ -178,10 +182,17 @@ class PipeScanner {
 
 std::string_view ProgramName(std::string_view path) { return path.substr(path.rfind('/') + 1); }
 
-bool RunsGrep(const PipeStage& stage) {
+bool RunsGrep(std::string_view command) {
   std::vector<std::string> words;
-  for (CommandWord& word : SplitCommand(stage.command).words) words.push_back(std::move(word.text));
+  for (CommandWord& word : SplitCommand(command).words) words.push_back(std::move(word.text));
   return IsGrep(words);
+}
+
+// In bash, that gives status 1 too.
+bool MayFailToRedirect(std::string_view command) {
+  std::string rest(command);
+  absl::StrReplaceAll({{">/dev/null", ""}, {"> /dev/null", ""}}, &rest);
+  return rest.find_first_of("<>") != std::string::npos;
 }
 
 }  // namespace
@@ -210,6 +221,7 @@ WatchedPipes WatchPipes(std::string_view command) {
   std::multimap<size_t, std::string> additions;  // by their places in the command
   if (scanner.Scan()) {
     pipes.complete = !scanner.has_hidden_pipe();
+    pipes.is_grep = scanner.has_one_command() && RunsGrep(command) && !MayFailToRedirect(command);
     // A stage may need the descriptor for pipes of its own.
     const std::string close =
         scanner.has_inner_pipe() ? "" : absl::StrCat(kStageReportDescriptor, ">&- ");
@@ -250,7 +262,7 @@ void StageReports::TakeLine(std::string_view line) {
     return;
   const PipeStage& stage = stages_[index];
   ++ends_[index];
-  const bool found_nothing = status == 1 && RunsGrep(stage);
+  const bool found_nothing = status == 1 && RunsGrep(stage.command);
   if (stage.ends_script) ends_with_empty_grep_ = found_nothing;
   if (failed_ || stage.last || ends_[index + 1] >= ends_[index]) return;
   if (status > highest_good_status_ && status != kSigpipeStatus && !found_nothing)

@@ -30,6 +30,7 @@ struct WatchedPipes {
   // False: a pipe may be unwatched. It is inside a substitution, or the command has syntax that is
   // not understood here.
   bool complete = false;
+  bool is_grep = false;  // and nothing else, as in `grep a 2> /dev/null`
 };
 
 // The place of SCRIPT in words such as `sh -c SCRIPT`.
