@@ -203,6 +203,7 @@ TEST_F(DataDirTest, TheFlagsNeedNotNameTheMembersOfAConvertedDirectory) {
 TEST_F(DataDirTest, AMemberThatJoinedWithoutNamingAFounderStillRefusesOtherPlaces) {
   Config config = Make("m1", {kTwoMembers, "--initial-cluster-state=existing"});
   config.joined = Joined{ClusterId(7), NodeId(8), {{NodeId(9), "m9", {"http://127.0.0.1:9"}, {}}}};
+  config.joined->members = config.joined->first_members;
   StartOnce(config);
   EXPECT_EQ(Open(Make("m1", {kTwoMembers})).status(), OkStatus());
   EXPECT_EQ(Open(Make("m1", {"--initial-cluster=m9=http://127.0.0.1:9"})).status(), OkStatus());
