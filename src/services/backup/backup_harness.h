@@ -97,7 +97,9 @@ class FakeCluster final : public Cluster {
     if (path.ends_with("Blocks/Refill")) return TakeRefill(As<blockspb::RefillRequest>(request));
     if (path.ends_with("Hold") && As<blockspb::HoldRequest>(request).renews() && drops_holds)
       return Status(StatusCode::kFailedPrecondition, "released");
-    return std::string();
+    blockspb::HoldReply held;
+    held.mutable_old_trash()->set_end(1);
+    return path.ends_with("Hold") ? held.SerializeAsString() : std::string();
   }
   env::Duration timeout() const override { return env::seconds(1); }
   env::Time Now() const override { return {env::Duration(nanos_.load())}; }
@@ -108,6 +110,7 @@ class FakeCluster final : public Cluster {
   uint64_t id = 7, identity = 70, applied_index = 100;
   env::Duration call_time{0};
   bool files_are_down = false, drops_holds = false, upgraded = false;
+  bool listed_without_trash = false;           // the last time
   env::Time old_disks_read_at;                 // until then, nothing seems to be lacking
   std::map<std::string, std::string> records;  // of both stores
   std::string stamp;
@@ -156,6 +159,7 @@ class FakeCluster final : public Cluster {
   }
 
   std::string List(const blockspb::ListRequest& request) {
+    listed_without_trash = request.without().end() > 0;
     blockspb::ListReply reply;
     reply.set_last_extent(1000);
     if (request.old_disks() != blockspb::ListRequest::IGNORE && Now() < old_disks_read_at)
