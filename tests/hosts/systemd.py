@@ -206,7 +206,8 @@ class Year:
             for machine in others:
                 self.join(machine)
             self.trust(first)
-            self.admin(f"cairn repository refill {REPOSITORY}; cairn fs fsck home; cairn objects resume")
+            # The check is incomplete, because the cluster still counts on the lost machines' copies.
+            self.admin(f"cairn repository refill {REPOSITORY}; cairn fs fsck home || [ $? = 3 ]; cairn objects resume")
             self.admin("cairn settings set backup-repository=/shared/backups")
             for machine in lost:
                 forget = f"! cairn node ls | grep -w ^{machine.name} || cairn node rm {machine.name} --yes"
