@@ -207,13 +207,17 @@ class Stores(unittest.TestCase):
 
     def test_a_full_store_stops_no_other(self):
         cluster, door = self.cluster, self.cluster.doors["small", self.m1]
-        cluster.create("small", "--quota=50KiB")
+        cluster.create("small", "--quota=50KiB", "--members=m1,m2")
         self.assertIn("space exceeded", cluster.etcdctl("put", "k", "x" * 60_000, on=door, check=False).stderr)
         cluster.put("other", "x" * 60_000)
         self.assertEqual(cluster.wait_state("small", "alarm")["quota_bytes"], 51_200)
         wait_for(lambda: "The store small has an alarm" in cluster.cairn("status").stdout, "the status names the alarm")
+        for member in (self.m1, self.m3):  # with a replica, and without
+            wait_for(lambda m=member: "ALARM NOSPACE" in ask(m, "/health", cairn_store="small")[1], "its health tells")
+            for path in ("/health?exclude=NOSPACE", "/readyz"):
+                self.assertEqual(ask(member, path, cairn_store="small")[0], 200, path)
         cluster.store("quota", "small", "none")
-        for member in cluster.members:
+        for member in (self.m1, self.m2):
             wait_for(lambda m=member: 'quota_bytes{store="small"} -1' in m.get("/metrics")[1], "the new quota")
         cluster.etcdctl("alarm", "disarm", on=door)
         cluster.put("k", "x" * 60_000, on=door)

@@ -101,7 +101,7 @@ class EtcdApi {
                 budgets_->claims, parts_.elsewhere.await_turn),
         lock_(methods_, inner_calls(), claims_),
         election_(methods_, inner_calls(), claims_),
-        health_(methods_, member_),
+        health_(methods_, member_, parts_.alarms),
         endpoints_(parts_.executor, parts_.replica, parts_.store, parts_.alarms, parts_.versions,
                    member_, monitored_, limits_, stats_, std::bind_front(&EtcdApi::Metrics, this)) {
     CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),

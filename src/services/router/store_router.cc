@@ -1,7 +1,10 @@
 #include "src/services/router/store_router.h"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
 #include <utility>
@@ -21,41 +24,92 @@ constexpr env::Duration kVerdictTimeout = env::milliseconds(100);
 
 std::unique_ptr<http::LocalCall> NotNow() { return nullptr; }
 
+// The alarms that fail this request on a member with a replica.
+std::vector<alarm::Type> AlarmsThatCount(const http::HttpRequest& request) {
+  const std::vector<std::string> parameters = absl::StrSplit(std::string(request.query), '&');
+  const auto is_excluded = [&](const std::string& name) {
+    return std::ranges::count(parameters, "exclude=" + name) > 0;
+  };
+  if (request.path != "/health") {
+    const bool checks = request.path == "/readyz" || request.path == "/readyz/" ||
+                        request.path == "/readyz/data_corruption";
+    if (!checks || is_excluded("data_corruption")) return {};
+    return {alarm::Type::kCorrupt};
+  }
+  std::vector types = {alarm::Type::kNoSpace, alarm::Type::kCorrupt, alarm::Type::kFenced};
+  std::erase_if(types, [&](alarm::Type type) { return is_excluded(alarm::Name(type)); });
+  return types;
+}
+
 // Answers /health or /readyz with the gRPC health of the copy that would get a client's calls.
-class HealthByForwarder final : public http::AnswerMaker, private http::LocalReceiver {
+class HealthByForwarder final : public http::AnswerMaker {
  public:
   HealthByForwarder(http::Routes& server, const http::HttpRequest& request, http::HttpCall call)
       : call_(call), json_(request.path == "/health") {
-    check_ = server
-                 .StartLocal({.path = "/grpc.health.v1.Health/Check",
-                              .peer = request.peer,
-                              .site = request.site},
-                             this)
-                 .value();
-    check_->Send({});
+    for (const alarm::Type type : AlarmsThatCount(request))
+      checks_.emplace_back(*this, etcd::HealthNameOf(type), "ALARM " + alarm::Name(type));
+    checks_.emplace_back(*this, "", "RAFT NO LEADER");
+    open_ = checks_.size();
+    for (Check& check : checks_) check.Start(server, request);
   }
 
  private:
-  size_t OnMessage(std::string message) override {
-    std::string serving;
-    ProtoWriter(&serving).Varint(1, 1);
-    serves_ = message == serving;
-    return 0;
-  }
-  void OnBegin(uint64_t) override {}
-  size_t OnPiece(std::string) override { return 0; }
-  size_t unsent_bytes() const override { return 0; }
-  void OnDone(const Status& status) override {
-    const std::string failure = serves_ ? "" : status.ok() ? "RAFT NO LEADER" : status.message();
+  class Check final : public http::LocalReceiver {
+   public:
+    Check(HealthByForwarder& owner, std::string service, std::string failure)
+        : owner_(owner), service_(std::move(service)), failure_(std::move(failure)) {}
+
+    void Start(http::Routes& server, const http::HttpRequest& request) {
+      call_ = server
+                  .StartLocal({.path = "/grpc.health.v1.Health/Check",
+                               .peer = request.peer,
+                               .site = request.site},
+                              this)
+                  .value();
+      std::string message;
+      ProtoWriter(&message).BytesAlways(1, service_);
+      call_->Send(std::move(message));
+    }
+    const std::string& failure() const { return failure_; }  // empty: it has passed
+
+   private:
+    size_t OnMessage(std::string message) override {
+      std::string serving;
+      ProtoWriter(&serving).Varint(1, 1);
+      if (message == serving) failure_.clear();
+      return 0;
+    }
+    void OnBegin(uint64_t) override {}
+    size_t OnPiece(std::string) override { return 0; }
+    size_t unsent_bytes() const override { return 0; }
+    void OnDone(const Status& status) override {
+      // A member of 0.5.0 does not tell its alarms.
+      const bool untold = status.code() == StatusCode::kNotFound && !service_.empty();
+      if (!status.ok()) failure_ = untold ? "" : status.message();
+      owner_.OnChecked();
+    }
+
+    HealthByForwarder& owner_;
+    const std::string service_;
+    std::string failure_;
+    std::unique_ptr<http::LocalCall> call_;
+  };
+
+  void OnChecked() {
+    if (--open_ > 0) return;
+    std::string failure;
+    for (const Check& check : checks_) {
+      if (failure.empty()) failure = check.failure();
+    }
     if (json_) return etcd::ReplyHealth(failure, call_);
-    call_.Reply(serves_ ? 200 : 503, kPlainText,
-                serves_ ? "ok\n" : "[-]store failed: " + failure + "\n");
+    call_.Reply(failure.empty() ? 200 : 503, kPlainText,
+                failure.empty() ? "ok\n" : "[-]store failed: " + failure + "\n");
   }
 
   http::HttpCall call_;
   const bool json_;
-  bool serves_ = false;
-  std::unique_ptr<http::LocalCall> check_;
+  std::list<Check> checks_;
+  size_t open_ = 0;
 };
 
 }  // namespace

@@ -76,8 +76,9 @@ class HealthService::WatchStream final : public http::StreamHandler {
   std::optional<HealthCheckResponse::ServingStatus> sent_;
 };
 
-HealthService::HealthService(Methods& methods, const ThisMember& member)
-    : member_(member), streams_(std::make_shared<Streams>(Streams{this})) {
+HealthService::HealthService(Methods& methods, const ThisMember& member,
+                             const alarm::Alarms& alarms)
+    : member_(member), alarms_(alarms), streams_(std::make_shared<Streams>(Streams{this})) {
   constexpr auto kNothing = Methods::Needs::kNothing;
   methods.HandleUnary("/grpc.health.v1.Health/Check", this, &HealthService::Check, kNothing);
   methods.HandleStream("/grpc.health.v1.Health/Watch", this, &HealthService::Watch, kNothing);
@@ -87,13 +88,14 @@ HealthService::~HealthService() { streams_->service = nullptr; }
 
 void HealthService::Check(const http::CallInfo&, std::string_view message, http::UnaryCall call) {
   HealthCheckRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
-    call.Fail(MalformedRequest());
-  } else if (!request.service().empty()) {
-    call.Fail({StatusCode::kNotFound, "unknown service"});
-  } else {
-    call.Reply(Answer(StatusOf(Serving())));
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size())))
+    return call.Fail(MalformedRequest());
+  if (request.service().empty()) return call.Reply(Answer(StatusOf(Serving())));
+  for (const auto type : {alarm::Type::kNoSpace, alarm::Type::kCorrupt, alarm::Type::kFenced}) {
+    if (request.service() == HealthNameOf(type))
+      return call.Reply(Answer(StatusOf(!alarms_.IsRaised(type))));
   }
+  call.Fail({StatusCode::kNotFound, "unknown service"});
 }
 
 std::unique_ptr<http::StreamHandler> HealthService::Watch(const http::CallInfo&,

@@ -1,20 +1,25 @@
-// grpc.health.v1.Health: SERVING while this member works and knows a leader. The only known service
-// name is "", which means the whole server.
+// grpc.health.v1.Health: SERVING while this member works and knows a leader. The service name ""
+// means the whole server. Check also knows names like "alarm/NOSPACE", which serve unless that alarm
+// is raised. A member without a replica asks for those to answer a store's /health.
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/calls/open_streams.h"
 #include "src/services/etcd/api/this_member.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::etcd {
 
+inline std::string HealthNameOf(alarm::Type type) { return "alarm/" + alarm::Name(type); }
+
 class HealthService {
  public:
-  HealthService(Methods& methods, const ThisMember& member);
+  HealthService(Methods& methods, const ThisMember& member, const alarm::Alarms& alarms);
   HealthService(const HealthService&) = delete;
   HealthService& operator=(const HealthService&) = delete;
   ~HealthService();
@@ -32,6 +37,7 @@ class HealthService {
   bool Serving() const { return member_.health().ok() && member_.has_leader(); }
 
   const ThisMember& member_;
+  const alarm::Alarms& alarms_;
   std::shared_ptr<Streams> streams_;
 };
 
