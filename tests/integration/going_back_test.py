@@ -102,6 +102,18 @@ class GoingBack(unittest.TestCase):
         self.restore(first)
         self.start_and_check(lost)
 
+    def test_a_store_is_created_twice_from_one_backup(self):
+        file, lost = self.save(), self.write("lost")
+        for store in ("plain", "shards"):
+            for _ in range(2):
+                self.assertEqual(self.cluster.cairn("store", "rm", store, "--yes").returncode, 0)
+                self.cluster.ensure_created("store", store, f"--from={file}", f"--from-store={store}",
+                                            *STORES[store][:1])
+                new = self.put(store, "new")
+                self.assertGreater(new, lost[store])
+                self.check_history(store, self.saved[store], lost[store], new)
+                lost[store] = new
+
     def connect(self, zxid=0, identity=0, password=bytes(16)):
         """ZooKeeper's handshake. Returns the session's id, which is 0 if it has expired, and its password."""
         with socket.create_connection(("127.0.0.1", self.port), PATIENCE_S) as link, link.makefile("rb") as answer:

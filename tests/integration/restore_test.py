@@ -88,7 +88,7 @@ class Restore(unittest.TestCase):
         etcd.etcdctl(ROOT, "snapshot", "save", str(self.backup))
         cluster = Cluster()
         for member in cluster.members:
-            done = self.restore(member)
+            done = self.restore(member, "--bump-revision=0")
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertIn(f"revision {before['revision']}", done.stdout)
             self.assertIn("from the same file", done.stdout)

@@ -13,6 +13,7 @@
 #include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/admin/balancer.h"
+#include "src/program/offline/skipping.h"
 #include "src/services/etcd/restore/seeder.h"
 #include "src/services/frontend/call_table.h"
 #include "src/services/frontend/store_calls.h"
@@ -179,6 +180,9 @@ class Service final : public StoresService {
         sharded,
         ClusterRootHash(),
         host_.group().directory().enabled() && host_.group().directory().closed()};
+    options.skips = request.upload() != 0 && options.bump_revision == 0 &&
+                    offline::HasTokens(store.kind) &&
+                    host_.group().versions().Allows(apply::kSkips);
     // Root is part of the store's first state, so no crash and no race leaves the store open.
     if (!request.root_password().empty()) {
       const Result<std::string> hash = co_await HashPassword(request.root_password());

@@ -9,6 +9,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
+#include "src/cluster/apply/skip.h"
 #include "src/cluster/archive/state.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/env/worker.h"
@@ -149,6 +150,7 @@ struct Seeder::Job {
     if (!whole.ok()) return whole.status();
     if (Status s = other.OpenFiles(system, kind); !s.ok()) return s;
     if (Status s = CopyWithoutKeys(**whole, *other.files); !s.ok()) return s;
+    if (Status s = root_skips ? apply::MarkSkipDue(*other.files) : OkStatus(); !s.ok()) return s;
     other.files.reset();
     return other.PutInPlace(system, last);
   }
@@ -157,6 +159,7 @@ struct Seeder::Job {
   std::string folder;
   bool busy = false;
   bool was_default = false;  // the saved store
+  bool root_skips = false;
   BackupRecords records;
   std::optional<mvcc::FilesHome> home;
   std::unique_ptr<mvcc::SortedFiles> files;  // until the store owns them
@@ -217,7 +220,10 @@ void Seeder::Build(uint64_t upload, const Options& options, Built done) {
 }
 
 env::Routine<Status> Seeder::MakeSeed(Options options) {
-  const auto write_keys = [this, options] { return job_->WriteKeys(env_.files, kind_, options); };
+  const auto write_keys = [this, options] {
+    Status s = job_->WriteKeys(env_.files, kind_, options);
+    return s.ok() && options.skips && !options.sharded ? apply::MarkSkipDue(*job_->files) : s;
+  };
   const Status written = co_await env::OnWorker(worker(), write_keys);
   if (!written.ok()) co_return written;
 
@@ -232,6 +238,7 @@ env::Routine<Status> Seeder::MakeSeed(Options options) {
     CloseWithRoot(options.cluster_root_hash.value_or(SavedRootHash(**store)), &job_->records);
   }
   if (job_->was_default) DropUsers(**store);
+  job_->root_skips = options.skips && options.sharded;
   const LeasedKeys none;
   WriteRecords(job_->records, job_->history ? job_->history->leased_keys() : none, **store);
   job_->history.reset();

@@ -35,6 +35,7 @@ class Seeder {
     std::optional<std::string> cluster_root_hash = {};
     // Its users guard every store. With neither this nor a hash, such a copy keeps the saved root.
     bool cluster_is_closed = false;
+    bool skips = false;  // as in datadir::RestoreOptions
   };
   struct Seed {
     uint64_t number;
