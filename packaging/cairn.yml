@@ -6,6 +6,8 @@ data-dir: /var/lib/cairn/m1
 initial-cluster: m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
 # Write "existing" once the cluster runs. Then machines that lose their disks never begin a second, empty cluster.
 initial-cluster-state: new
+# Until then, they begin one only if all of them are empty. Leave this out if one of them is a witness.
+initial-cluster-needs-all: true
 
 listen-peer-urls: http://10.0.0.1:2380
 initial-advertise-peer-urls: http://10.0.0.1:2380
