@@ -87,10 +87,15 @@ class OldReleases(unittest.TestCase):
         self.assertIn(words, member.log_text().rpartition("cairn starts")[2])
         self.assertEqual(files_of(member), before)
 
-    def expect_whole(self, members):
+    def expect_whole(self, members, skipped=False):
         members.start()
         expected = json.loads((RELEASE_0_2 / "data.json").read_text(encoding="utf-8"))
-        self.assertEqual(contents.read(members.members[0])[0]["states"], expected["states"])
+        member, states = members.members[0], expected["states"]
+        if skipped:  # the revision has risen, but the newest state and the history are the same
+            for at, state in {**states, "0": states[str(expected["revision"])]}.items():
+                self.assertEqual([contents.key_value(kv) for kv in contents.state_at(member, at)], state)
+        else:
+            self.assertEqual(contents.read(member)[0]["states"], states)
         self.assertFalse(has_rocksdb(members.members[0]))
         self.assertEqual(log_version(members.members[0]), UPGRADED_LOG)
 
@@ -151,7 +156,7 @@ class OldReleases(unittest.TestCase):
         members, member = self.unpacked()
         done = run_cairn("recover", f"--data-dir={member.data_dir}", "--yes")
         self.assertEqual(done.returncode, 0, done)
-        self.expect_whole(members)
+        self.expect_whole(members, skipped=True)
 
     def test_a_conversion_that_is_killed_begins_again(self):
         members, member = self.unpacked()
