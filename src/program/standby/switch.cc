@@ -1,5 +1,6 @@
 #include "src/program/standby/switch.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -35,6 +36,7 @@ namespace {
 constexpr int64_t kSkippedRevisions = int64_t{1} << 40;
 // For numbers that rise more slowly, and for the revisions that a root hands out in advance.
 constexpr int64_t kSkippedNumbers = int64_t{1} << 32;
+constexpr int64_t kSkippedNearTheClock = int64_t{1} << 24;  // 17 seconds of the clock
 
 std::string PlanFile(const std::string& stage) { return stage + "/plan"; }
 std::string OrderFile(const std::string& stage) { return stage + "/switch"; }
@@ -236,6 +238,9 @@ class Switching {
                      LogIndex(point.applied.index.value + static_cast<uint64_t>(skipped) + 1)};
     // More than the clock's skip could put the store ahead of a later restore.
     if (plan_.skips && (store.is_shard() || offline::HasTokens(store.kind))) return point;
+    // A store that has skipped before runs close to the clock, and its root reserves far less.
+    if (plan_.planned && point.revision >= apply::kLeastClockToken)
+      skipped = std::min(skipped, kSkippedNearTheClock);
     point.revision += skipped;
     // A watcher that has seen lost writes must read everything again. But a volume needs its past to
     // undo an open upload, and its programs notice the loss by the ids of commits.
