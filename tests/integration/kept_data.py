@@ -102,7 +102,8 @@ def unpack(archive, folder):
 def restore(backup, member):
     """Makes the member's data directory from a file of `cairn backup`."""
     own = [flag for flag in member.flags() if flag.startswith(("--name", "--data-dir", "--initial-"))]
-    done = cluster.run_cairn("restore", backup, *own)
+    # The records have the backup's own revisions.
+    done = cluster.run_cairn("restore", backup, "--bump-revision=0", *own)
     assert done.returncode == 0, done
 
 
