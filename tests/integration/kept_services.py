@@ -24,6 +24,7 @@ from jobs_workers import JobsCluster
 from mounts import MountCluster
 from primary_machines import Copy, compile_c
 from s3_client import MIB, Key, b64
+from secure import briefly_guarded
 
 CENTURY_DAYS = 36_500  # no rule fires while the record is in use
 SETTINGS = {
@@ -164,7 +165,9 @@ class Keys(Part):
     def create(self):
         password = self.services.folder / "password"
         password.write_text(self.LOGIN["password"])
-        self.must("store", "create", "shards", "--sharded", "--split-at=h", f"--root-password-file={password}")
+        with briefly_guarded(self.services) as login:
+            self.must("store", "create", "shards", "--sharded", "--split-at=h", f"--root-password-file={password}",
+                      login)
         self.must("store", "balance", "shards", "off")
 
     def put_once(self, store, name):
@@ -325,7 +328,8 @@ class Volume(Part):
         self.link, self.past = services.kept / "shop.db", services.kept / "then.db"
 
     def create(self):
-        self.must("volume", "create", "shop", "--closed", f"--keep={self.KEEP.days}d", f"--link={self.link}")
+        with briefly_guarded(self.services) as login:
+            self.must("volume", "create", "shop", "--closed", f"--keep={self.KEEP.days}d", f"--link={self.link}", login)
         with contextlib.closing(volumes.connect(self.link)) as database:
             database.executescript("create table t(name primary key, value); insert into t values('first', 1)")
         moment = datetime.datetime.now(datetime.UTC)

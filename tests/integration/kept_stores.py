@@ -11,6 +11,7 @@ import contents
 from contents import encoded
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
+from secure import briefly_guarded
 from znodes import SUPER_DIGEST, create_container, create_with_ttl, session, tree
 
 LOGIN = {"name": "root", "password": "secret"}
@@ -63,8 +64,9 @@ class Stores:
             self.members.create_store(name)
         assert self.members.cairn("store", "rm", "removed", "--yes").returncode == 0
         assert self.members.cairn("store", "quota", "shop", "1GiB").returncode == 0
-        for path, body in [("user/add", LOGIN), ("user/grant", {"user": "root", "role": "root"}), ("enable", {})]:
-            self.guarded.post(f"/v3/auth/{path}", body)
+        with briefly_guarded(self.members):
+            for path, body in [("user/add", LOGIN), ("user/grant", {"user": "root", "role": "root"}), ("enable", {})]:
+                self.guarded.post(f"/v3/auth/{path}", body)
         self.change("files", 1)
         if backup:
             assert self.members.cairn("backup", backup).returncode == 0
