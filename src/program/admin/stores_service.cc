@@ -153,8 +153,8 @@ class Service final : public StoresService {
   std::optional<std::string> ClusterRootHash() {
     const auth::Directory& users = host_.group().directory();
     const auth::User* root = users.FindUser(auth::kRoot);
-    if (!users.enabled() || users.closed() || root == nullptr) return std::nullopt;
-    return root->password_hash;
+    if (users.enabled() && users.closed()) return std::nullopt;
+    return root != nullptr ? root->password_hash : "";
   }
 
   // The default store does this, and drops the work unanswered if it closes.
@@ -172,14 +172,12 @@ class Service final : public StoresService {
                                                const ChangeCall& call) {
     const StoreRequest& request = call.request;
     const bool sharded = store.kind == placement::kShardedKind;
-    Seeder::Options options{
-        !request.skip_hash_check(),
-        store.kind == placement::kVolumeKind ? 0 : request.bump_revision(),
-        {},
-        sharded ? std::string(placement::kEtcdKind) : store.kind,
-        sharded,
-        ClusterRootHash(),
-        host_.group().directory().enabled() && host_.group().directory().closed()};
+    Seeder::Options options{!request.skip_hash_check(),
+                            store.kind == placement::kVolumeKind ? 0 : request.bump_revision(),
+                            {},
+                            sharded ? std::string(placement::kEtcdKind) : store.kind,
+                            sharded,
+                            ClusterRootHash()};
     options.skips = request.upload() != 0 && options.bump_revision == 0 &&
                     offline::HasTokens(store.kind) &&
                     host_.group().versions().Allows(apply::kSkips);

@@ -43,15 +43,6 @@ void CloseWithRoot(const std::string& password_hash, BackupRecords* records) {
   records->auth.revision += 1;
 }
 
-std::string SavedRootHash(mvcc::Store& store) {
-  std::string hash;
-  store.VisitSystem(auth::kUserPrefix, [&](std::string_view key, std::string_view record) {
-    if (key.substr(auth::kUserPrefix.size()) == auth::kRoot)
-      hash = auth::DecodeUser(record).password_hash;
-  });
-  return hash;
-}
-
 // The users of a default store are those of a cluster. As a store's own, removed ones would return,
 // and `cairn user rm` would not reach the others.
 void DropUsers(mvcc::Store& store) {
@@ -234,8 +225,8 @@ env::Routine<Status> Seeder::MakeSeed(Options options) {
   if (job_->was_default) job_->records.auth = {};
   if (!options.root_hash.empty()) {
     CloseWithRoot(options.root_hash, &job_->records);
-  } else if (loses_guard && !options.cluster_is_closed) {
-    CloseWithRoot(options.cluster_root_hash.value_or(SavedRootHash(**store)), &job_->records);
+  } else if (loses_guard && options.cluster_root_hash) {
+    CloseWithRoot(*options.cluster_root_hash, &job_->records);
   }
   if (job_->was_default) DropUsers(**store);
   job_->root_skips = options.skips && options.sharded;

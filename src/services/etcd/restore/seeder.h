@@ -30,11 +30,9 @@ class Seeder {
     std::string root_hash = {};
     std::string kind = std::string(placement::kEtcdKind);  // that the backup must have
     bool sharded = false;
-    // The password hash of the cluster's root, if its users guard only the default store. A copy of
-    // a guarded default store gets this root, so that it is not open. Empty: root has no password.
+    // The password hash of the cluster's root, unless its users guard every store. A copy of a
+    // guarded default store gets this root, so that it is not open. Empty: root has no password.
     std::optional<std::string> cluster_root_hash = {};
-    // Its users guard every store. With neither this nor a hash, such a copy keeps the saved root.
-    bool cluster_is_closed = false;
     bool skips = false;  // as in datadir::RestoreOptions
   };
   struct Seed {
