@@ -108,6 +108,7 @@ class Users(S3Case):
         zoe, olga = self.user("zoë", "read @/own/"), self.user("olga")
         rules = [rule("Deny", "Principal", "own/denied", "zoë"), rule("Allow", "Principal", "allowed", "olga", "zoë"),
                  rule("Deny", "NotPrincipal", "own/excepted", "zoë")]
+        rules[1]["Condition"] = condition = {"StringNotEquals": {"aws:Referer": "arn:aws:iam:::user/zoë"}}
         self.s3.put(self.bucket, json.dumps({"Statement": rules}).encode(), query={"policy": ""}).ok()
         self.assertEqual(statuses(zoe), [200, 200, 403])
         self.root("key", "rm", "zoë", "--yes")
@@ -116,12 +117,28 @@ class Users(S3Case):
         self.assertEqual([statuses(namesake), statuses(olga)], [[403, 403, 403], [200, 403, 403]])
         told = self.s3.get(self.bucket, query={"policy": ""}).body
         self.assertEqual(json.loads(told)["Statement"],
-                         [rules[0], rule("Allow", "Principal", "allowed", "olga", "zoë:removed"),
+                         [rules[0],
+                          rule("Allow", "Principal", "allowed", "olga", "zoë:removed") | {"Condition": condition},
                           rule("Deny", "NotPrincipal", "own/excepted", "zoë:removed")])
         self.s3.put(self.bucket, told, query={"policy": ""}).ok()
         self.assertEqual(statuses(namesake), [403, 403, 403])
         self.s3.put(self.bucket, json.dumps({"Statement": rules}).encode(), query={"policy": ""}).ok()
         self.assertEqual(statuses(namesake), [200, 200, 403])
+
+    def test_a_restored_deny_makes_no_exception_for_a_namesake(self):
+        stays, _ = (self.user(name, "read @-back") for name in ("ida", "jon"))
+        self.s3.put(self.path("k"), b"a").ok()
+        rule = {"Effect": "Deny", "NotPrincipal": {"AWS": ["arn:aws:iam:::user/ida", "arn:aws:iam:::user/jon"]},
+                "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{self.bucket}/*"}
+        self.s3.put(self.bucket, json.dumps({"Statement": rule}).encode(), query={"policy": ""}).ok()
+        file, back = self.cluster.folder / "namesakes.backup", f"{self.bucket}-back"
+        self.root("backup", file)
+        self.root("key", "rm", "jon", "--yes")
+        self.root("user", "rm", "jon", "--yes")
+        namesake = self.user("jon", "read @-back")
+        self.root("bucket", "create", back, f"--from={file}", f"--from-bucket={self.bucket}")
+        self.assertEqual([each.get(f"{back}/k").status for each in (stays, namesake)], [200, 403])
+        self.assertIn(b"user/jon:removed", self.s3.get(back, query={"policy": ""}).body)
 
     def test_a_new_user_neither_sees_nor_collides_with_a_namesakes_keys(self):
         def add_with_key(name):

@@ -30,12 +30,16 @@ bool FavoursItsUsers(const catalogpb::Policy::Statement& statement) {
 }
 
 // `written` is a string of JSON, without its quotes.
-bool IsArnOfOneOf(const UserNames& users, std::string_view written) {
-  constexpr std::string_view kUser = ":user/";
-  std::string arn;
+std::string Unescaped(std::string_view written) {
   const std::string plain =
       absl::StrReplaceAll({written.data(), written.size()}, {{"\\\\", "\\\\"}, {"\\/", "/"}});
-  if (!absl::CUnescape(plain, &arn) || !arn.starts_with("arn:aws:iam::")) return false;
+  std::string text;
+  return absl::CUnescape(plain, &text) ? text : std::string();
+}
+
+bool IsArnOfOneOf(const UserNames& users, const std::string& arn) {
+  constexpr std::string_view kUser = ":user/";
+  if (!arn.starts_with("arn:aws:iam::")) return false;
   const size_t at = arn.find(kUser);
   return at != arn.npos && users.contains(arn.substr(at + kUser.size()));
 }
@@ -43,18 +47,21 @@ bool IsArnOfOneOf(const UserNames& users, std::string_view written) {
 // The statements are the objects directly within the outermost one, in their order.
 std::string TextWithMarks(const catalogpb::Policy& policy, const UserNames& removed) {
   const std::string_view text = policy.text();
-  std::string marked;
+  std::string marked, last;  // the latest string
   size_t copied = 0;
   int depth = 0, statement = -1;
+  bool in_principal = false;  // an ARN elsewhere, as in a condition, names no user
   for (size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '{' && ++depth == 2) ++statement;
     if (text[i] == '}') --depth;
+    if (text[i] == ':' && depth == 2) in_principal = last == "Principal" || last == "NotPrincipal";
     if (text[i] != '"') continue;
     const size_t begin = ++i;
     while (i < text.size() && text[i] != '"') i += text[i] == '\\' ? 2u : 1u;
-    if (i < text.size() && depth >= 2 && statement < policy.statements_size() &&
-        FavoursItsUsers(policy.statements(statement)) &&
-        IsArnOfOneOf(removed, text.substr(begin, i - begin))) {
+    if (i >= text.size()) break;
+    last = Unescaped(text.substr(begin, i - begin));
+    if (in_principal && depth >= 2 && statement < policy.statements_size() &&
+        FavoursItsUsers(policy.statements(statement)) && IsArnOfOneOf(removed, last)) {
       marked.append(text.substr(copied, i - copied)).append(kRemovedMark);
       copied = i;
     }

@@ -52,7 +52,11 @@ class RestoreSteps {
 
   // An Allow stays behind, because it may have been revoked since the backup.
   Status SendDenials(const SavedBucket& saved) {
-    const Result<catalogpb::Policy> denials = saved.DenialsFor(name_);
+    catalogpb::Read read;
+    read.set_list_access_keys(true);
+    const auto keys = cluster_.Ask(objects::calls::kRead, read);
+    if (!keys.ok()) return keys.status();
+    const Result<catalogpb::Policy> denials = saved.DenialsFor(name_, *keys);
     if (!denials.ok() || denials->statements().empty()) return denials.status();
     catalogpb::Write write;
     *write.mutable_set_policy() = *denials;

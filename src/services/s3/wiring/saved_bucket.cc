@@ -9,9 +9,11 @@
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/catalog/keys.h"
+#include "src/objects/catalog/removed_users.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/slices.h"
 #include "src/objects/node/store_kind.h"
+#include "src/store/auth/signed_on.h"
 
 namespace cairn::s3 {
 namespace {
@@ -49,8 +51,13 @@ Result<SavedBucket> SavedBucket::Load(frontend::SavedCluster& backup, const std:
   SavedBucket saved;
   std::vector<std::string> names;
   // Buckets sort before all that they need.
-  const std::string buckets = catalog_keys::Bucket("");
+  const std::string buckets = catalog_keys::Bucket(""), access_keys = catalog_keys::AccessKey("");
   const auto keep = [&](std::string_view key, std::string_view value) {
+    if (key.starts_with(access_keys)) {
+      catalogpb::AccessKey found;
+      if (objects::ParseRecord(value, &found)) saved.users_.emplace(found.user(), found.user_id());
+      return false;
+    }
     if (!key.starts_with(buckets)) return saved.bucket_.id() != 0 && saved.Keep(key, value, prefix);
     if (names.emplace_back(key.substr(buckets.size())) != name) return false;
     saved.sound_ = objects::ParseRecord(value, &saved.bucket_);
@@ -171,7 +178,8 @@ Result<catalogpb::PartChecksums> SavedBucket::PartChecksums(const catalogpb::Obj
 }
 
 // It does not parse the text as a policy, because today's reader may refuse a stored statement.
-Result<catalogpb::Policy> SavedBucket::DenialsFor(const std::string& name) const {
+Result<catalogpb::Policy> SavedBucket::DenialsFor(const std::string& name,
+                                                  const catalogpb::ReadReply& present) const {
   catalogpb::Policy saved, denials;
   if (!bucket_.has_policy()) return denials;
   if (Status s = Read(catalog_keys::Policy(bucket_.id()), &saved); !s.ok()) return s;
@@ -198,6 +206,18 @@ Result<catalogpb::Policy> SavedBucket::DenialsFor(const std::string& name) const
     *denials.add_statements() = statement;
   }
   denials.set_text(boost::json::serialize(document));
+
+  // A name may have passed to another user since the backup. A provider says who its users are.
+  objects::UserNames gone;
+  for (const catalogpb::Policy::Statement& statement : denials.statements()) {
+    for (const std::string& user : statement.users()) {
+      if (user.find(auth::kProviderSeparator) == user.npos) gone.insert(user);
+    }
+  }
+  for (const catalogpb::AccessKey& key : present.access_keys()) {
+    if (users_.contains({key.user(), key.user_id()})) gone.erase(key.user());
+  }
+  objects::MarkRemovedUsers(gone, &denials);
   return denials;
 }
 

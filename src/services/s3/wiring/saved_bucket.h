@@ -4,8 +4,10 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proto/cairn/objects.pb.h"
@@ -35,7 +37,9 @@ class SavedBucket {
                 absl::FunctionRef<Status(objects::Slice)> visit) const;
   Result<catalogpb::PartChecksums> PartChecksums(const catalogpb::Object& object) const;
   // The Deny statements of its policy, for a bucket with this name. Perhaps there are none.
-  Result<catalogpb::Policy> DenialsFor(const std::string& name) const;
+  // `present` lists today's access keys, with the ids of their users.
+  Result<catalogpb::Policy> DenialsFor(const std::string& name,
+                                       const catalogpb::ReadReply& present) const;
 
  private:
   bool Keep(std::string_view key, std::string_view value, const std::string& prefix);
@@ -45,6 +49,7 @@ class SavedBucket {
   archive::SavedRecords records_;
   catalogpb::Bucket bucket_;
   std::vector<catalogpb::Setting> settings_;
+  std::set<std::pair<std::string, uint64_t>> users_;  // of the saved access keys, with their ids
   uint64_t hash_ = 0;
   bool sound_ = true;
 };
