@@ -8,6 +8,7 @@ import pathlib
 import re
 import shlex
 import signal
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -16,7 +17,7 @@ import needs
 
 needs.program("curl", "curl")
 
-from cluster import BINARY, PATIENCE_S, ROOT, Cluster, Process, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, run_cairn, wait_for
 from s3_client import Client, Key
 from s3_cluster import STEADY_MS, S3Cluster
 from s3_manual import example
@@ -132,23 +133,61 @@ class Apply(unittest.TestCase):
 
 
 class Chart(unittest.TestCase):
-    def test_each_pod_closes_the_cluster_before_it_is_ready(self):
-        cluster = self.enterContext(Cluster(size=1, production=False))
-        folder, endpoints = cluster.folder, f"--endpoints={cluster.members[0].client}"
-        (folder / "root.password").write_text("hush-root")
-        (folder / "apply.yml").write_text("roles: [readers]")
-        for name, more in (("first", {}), ("later", {"APPLY_FILE": str(folder / "apply.yml")})):
-            (folder / name).mkdir()
-            pod = subprocess.Popen(
-                ["sh", "-e", ROOT / "packaging/chart/scripts/apply.sh", endpoints], start_new_session=True,
-                env={"PATH": f"{BINARY.parent}:{os.environ['PATH']}", "TMPDIR": str(folder / name),
-                     "ROOT_PASSWORD_FILE": str(folder / "root.password"), **more}, stdout=subprocess.DEVNULL)
-            self.addCleanup(pod.wait)
-            self.addCleanup(os.killpg, pod.pid, signal.SIGTERM)
-            wait_for(lambda: (folder / name / "applied").exists() or pod.poll() is not None, "the pod is ready")
-            self.assertIsNone(pod.poll())
-            self.assertNotEqual(run_cairn("user", "ls", endpoints).returncode, 0)
-        listed = run_cairn("user", "ls", endpoints, environment={"ETCDCTL_USER": "root:hush-root"})
+    """The scripts of one pod. Its address is 127.0.0.2."""
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.ports = free_ports(6)
+        self.endpoint = f"http://127.0.0.2:{self.ports[0]}"
+        (self.folder / "root.password").write_text("hush-root")
+
+    def container(self, pod, script, *arguments, **variables):
+        pod.mkdir(exist_ok=True)
+        process = subprocess.Popen(
+            ["sh", "-e", ROOT / "packaging/chart/scripts" / script, *arguments], start_new_session=True,
+            env={"PATH": f"{BINARY.parent}:{os.environ['PATH']}", "TMPDIR": str(pod),
+                 "ETCDCTL_ENDPOINTS": self.endpoint, **variables}, stdout=subprocess.DEVNULL)
+        self.addCleanup(process.wait)
+        self.addCleanup(lambda: process.poll() is None and os.killpg(process.pid, signal.SIGTERM))
+        return process
+
+    def member(self, pod):
+        client, s3, mount, zookeeper, peer, data = self.ports
+        return self.container(
+            pod, "start.sh", "server", f"--data-dir={self.folder}/data", f"--disk={self.folder}/disk",
+            f"--listen-client-urls=http://0.0.0.0:{client}", f"--advertise-client-urls={self.endpoint}",
+            f"--listen-s3-urls=http://0.0.0.0:{s3}", f"--listen-mount-urls=http://0.0.0.0:{mount}",
+            f"--listen-zookeeper-urls=0.0.0.0:{zookeeper}", f"--listen-peer-urls=http://127.0.0.1:{peer}",
+            f"--initial-advertise-peer-urls=http://127.0.0.1:{peer}", f"--listen-data-urls=http://127.0.0.1:{data}",
+            "--bcrypt-cost=4", "--log-level=error", CLOSED_MARK=str(self.folder / "closed"))
+
+    def apply(self, pod, **variables):
+        password = self.folder / "root.password"
+        process = self.container(pod, "apply.sh", CLOSING=f"closed: {{root-password-file: {password}}}",
+                                 ROOT_PASSWORD_FILE=str(password), **variables)
+        wait_for(lambda: (pod / "applied").exists() or process.poll() is not None, "the pod is ready")
+        self.assertIsNone(process.poll())
+
+    def answering(self, host):
+        def answers(port):
+            with socket.socket() as probe:
+                return probe.connect_ex((host, port)) == 0
+        return sum(map(answers, self.ports[:4]))
+
+    def test_no_other_pod_reaches_a_member_before_the_cluster_is_closed(self):
+        member = self.member(self.folder / "first")
+        wait_for(lambda: self.answering("127.0.0.1") == 4, "the member runs")
+        self.assertEqual(self.answering("127.0.0.2"), 0)
+        self.apply(self.folder / "first")
+        self.assertIn("--user", run_cairn("user", "ls", f"--endpoints={self.endpoint}").stderr)
+        member.terminate()
+        self.assertEqual(member.wait(PATIENCE_S), 0)
+
+        self.member(self.folder / "later")
+        wait_for(lambda: self.answering("127.0.0.2") == 4, "a later pod does not wait")
+        (self.folder / "apply.yml").write_text("roles: [readers]")
+        self.apply(self.folder / "later", APPLY_FILE=str(self.folder / "apply.yml"))
+        listed = run_cairn("user", "ls", f"--endpoints={self.endpoint}", environment={"ETCDCTL_USER": "root:hush-root"})
         self.assertIn("readers", listed.stdout, listed.stderr)
 
 

@@ -111,11 +111,11 @@ command:
 {{- lookup "v1" "Secret" .Release.Namespace (print .Release.Name "-root") | dig "data" "root.password" "" }}
 {{- end }}
 
-{{/* Not empty if apply.file closes the cluster, with a password of its own. */}}
+{{/* If apply.file closes the cluster, with a password of its own: only that part of it, in JSON. */}}
 {{- define "cairn.fileCloses" -}}
 {{- $file := (.Values.apply | default dict).file | default dict }}
 {{- if kindIs "string" $file }}{{ $file = fromYaml $file }}{{ end }}
-{{- if and (kindIs "map" $file) (hasKey $file "closed") }}true{{ end }}
+{{- if and (kindIs "map" $file) (hasKey $file "closed") }}{{ pick $file "closed" | toJson }}{{ end }}
 {{- end }}
 
 {{/*

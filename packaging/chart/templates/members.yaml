@@ -8,6 +8,8 @@
 {{- $restore := .Values.restore | default dict }}
 {{- $stopDelay := hasKey .Values "stopDelaySeconds" | ternary .Values.stopDelaySeconds 10 | int }}
 {{- $rootSecret := include "cairn.rootSecret" . }}
+{{- $closing := include "cairn.fileCloses" . }}
+{{- if $rootSecret }}{{ $closing = "closed: {root-password-file: /root-password/root.password}" }}{{ end }}
 {{- $cluster := list }}
 {{- range until (int .Values.members) }}
 {{- $pod := printf "%s-%d" $.Release.Name . }}
@@ -115,6 +117,9 @@ spec:
           resources: {{ toJson .Values.resources }}
           {{- include "cairn.security" . | nindent 10 }}
           env: {{- include "cairn.env" . | nindent 12 }}
+            {{- if $closing }}
+            - {name: CLOSED_MARK, value: /var/lib/cairn/closed}
+            {{- end }}
             {{- with $rootSecret }}
             # Whoever may run commands here can read all data anyway.
             - {name: ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: root.password}}}
@@ -221,6 +226,9 @@ spec:
           resources: {{ $apply.resources | default dict | toJson }}
           {{- include "cairn.security" . | nindent 10 }}
           env: {{- include "cairn.env" . | nindent 12 }}
+            {{- with $closing }}
+            - {name: CLOSING, value: {{ replace "$" "$$" . | quote }}}
+            {{- end }}
             {{- if $rootSecret }}
             - {name: ROOT_PASSWORD_FILE, value: /root-password/root.password}
             {{- end }}
