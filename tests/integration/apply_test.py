@@ -259,7 +259,8 @@ class Standalone(unittest.TestCase):
         self.start(ETCD_LISTEN_CLIENT_URLS=f"unix://{self.folder}/more")
         self.assertNotIn("is ignored", self.server.log_text())
         expect(200)
-        run("key", "create", "web")
+        self.assertTrue(self.passes(f"curl -fs --unix-socket {self.folder}/more -H client-api-version:console "
+                                    "-d key=web 'http://localhost/status/call/access-keys/add?own-host'"))
         expect(403)
         # It stays while the variables ask for it. Release 0.5.0 gave the default key this name too.
         self.start(**known)
@@ -270,6 +271,13 @@ class Standalone(unittest.TestCase):
 
         run("key", "rm", "web")
         run("key", "rm", "other")
+        self.start(**known)
+        self.start()
+        expect(200)
+        run("key", "create", "web")
+        expect(403)
+
+        run("key", "rm", "web")
         self.start()
         expect(200)
         file.write_text("keys: {web: {secret-env: OTHER}}")
@@ -287,6 +295,19 @@ class Standalone(unittest.TestCase):
         run("key", "rm", "first")
         self.start()
         expect(403)
+
+    def test_a_login_does_not_prove_that_the_cluster_is_closed(self):
+        port = free_ports(1)[0]
+        variables = {"ETCD_LISTEN_CLIENT_URLS": f"http://127.0.0.2:{port}", "ETCDCTL_USER": "root:hush-root"}
+        done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("declare `closed`", done.stderr)
+        self.start()
+        (self.folder / "file.yml").write_text(CLOSED)
+        done = run_cairn("apply", self.folder / "file.yml", environment=SECRETS | {
+            "ETCDCTL_ENDPOINTS": f"unix://{self.folder}/cairn-{self.ports[0]}/client"})
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.start(**variables)
 
     def test_dockers_secrets_are_the_root_key(self):
         private = ["unshare", "--map-root-user", "--mount", "sh", "-ec",

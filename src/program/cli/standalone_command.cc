@@ -17,9 +17,12 @@
 #include "src/env/posix/error.h"
 #include "src/env/posix/file.h"
 #include "src/program/cli/apply_command.h"
+#include "src/program/cli/root_client.h"
 #include "src/program/declare/minio_variables.h"
+#include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
+#include "src/store/auth/rights.h"
 
 namespace cairn::cli {
 namespace {
@@ -68,7 +71,7 @@ class Standalone {
         return s;
     }
     LimitDefaultKey();
-    if (Status s = CheckClientUrls(); !s.ok()) return s;
+    if (Status s = CheckClientUrls(/*closed=*/HasLogin()); !s.ok()) return s;
     if (Status s = ChoosePorts(); !s.ok()) return s;
     if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
     if (Status s = MakeSocketFolder(sockets_); !s.ok()) return client::Failed(s);
@@ -84,8 +87,8 @@ class Standalone {
     return call_.Has(flag) ? call_.Get(flag) : fallback;
   }
 
-  // Each start of a cluster that was closed by hand needs the variable.
-  bool IsClosed() const {
+  // Without one, the cluster is open: each start of a closed one must log in.
+  bool HasLogin() const {
     return settings_.declared.root || !call_.Variable("ETCDCTL_USER").empty();
   }
 
@@ -93,7 +96,7 @@ class Standalone {
   void LimitDefaultKey() {
     declare::Declaration& declared = settings_.declared;
     if (declared.default_key != declare::DefaultKey::kAllowed) return;
-    if (!declared.keys.empty() || !declared.users.empty() || IsClosed() ||
+    if (!declared.keys.empty() || !declared.users.empty() || HasLogin() ||
         !call_.Variable("ETCD_S3_INITIAL_KEY").empty()) {
       declared.default_key = declare::DefaultKey::kForbidden;
     } else {
@@ -104,7 +107,7 @@ class Standalone {
   }
 
   // Whoever reaches an open client port can make access keys.
-  Status CheckClientUrls() const {
+  Status CheckClientUrls(bool closed) const {
     const bool needs_certificate =
         !call_.Variable("ETCD_TRUSTED_CA_FILE").empty() &&
         !config::ParseBool(call_.Variable("ETCD_CLIENT_CERT_OPTIONAL")).value_or(false);
@@ -114,11 +117,24 @@ class Standalone {
       if (!url.ok()) return Invalid("ETCD_LISTEN_CLIENT_URLS: " + url.status().message());
       const bool local = url->port.empty() || url->host == "localhost" || url->host == "::1" ||
                          url->host == "127.0.0.1";
-      if (local || IsClosed() || (url->tls() && needs_certificate)) continue;
+      if (local || closed || (url->tls() && needs_certificate)) continue;
       return Invalid("ETCD_LISTEN_CLIENT_URLS would let anybody make access keys at " + url->text +
                      "; declare `closed` in the file of --apply, or listen on 127.0.0.1");
     }
     return OkStatus();
+  }
+
+  // An open cluster takes any login, so only the member knows.
+  Result<int> CheckClientUrlsWith(const frontend::Invocation& apply) const {
+    const Status if_open = CheckClientUrls(/*closed=*/false);
+    if (if_open.ok()) return 0;
+    const auto cluster = ClusterClient::Make(apply);
+    if (!cluster.ok()) return cluster.status();
+    frontend::RootClient& member = **cluster;
+    const Result<std::string> closed = member.Ask(frontend::kGetClosedCall);
+    if (!closed.ok()) return client::Failed(closed.status());
+    if (*closed != auth::kClosedMessage) return if_open;
+    return 0;
   }
 
   Status ChoosePorts() {
@@ -190,6 +206,7 @@ class Standalone {
                                      .flags = {{"endpoints", socket}, {"wait", "1h"}}};
     Result<int> status = ApplyDeclaration(settings_.declared, apply,
                                           [&child] { return (*child)->Poll().has_value(); });
+    if (status.ok() && *status == 0) status = CheckClientUrlsWith(apply);
     (*child)->Signal(SIGTERM);
     (*child)->Wait();
     return status;

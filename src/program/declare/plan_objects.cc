@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/default_key.h"
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/plan.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
-#include "src/services/s3/wiring/key_command.h"
 #include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
@@ -36,11 +36,11 @@ bool IsAnonymousPolicy(const std::string& text, const std::string& bucket) {
 
 Key TheDefaultKey() {
   Key made;
-  made.name = s3::kDefaultKeyName;
+  made.name = objects::kDefaultKeyName;
   made.where = "the default key";
   made.key.set_name(made.name);
-  made.key.set_id(s3::kDefaultKeyIdAndSecret);
-  made.key.set_secret(s3::kDefaultKeyIdAndSecret);
+  made.key.set_id(objects::kDefaultKeyIdAndSecret);
+  made.key.set_secret(objects::kDefaultKeyIdAndSecret);
   made.key.set_account("default");
   made.key.set_chosen(true);
   return made;
@@ -209,11 +209,25 @@ class ObjectsPlanner {
       return key.id() == known.key.id() &&
              (key.name() == known.name || (lacks_root_key && key.name() == kRootKeyName));
     });
-    if (found == keys.end() || (allowed && keys.size() == 1)) return OkStatus();
+    if (found == keys.end()) return OkStatus();
+    const bool stays = allowed && std::ranges::all_of(keys, [&](const catalogpb::AccessKey& key) {
+                         return &key == &*found || key.id().starts_with(objects::kConsoleKeyPrefix);
+                       });
+    if (stays && objects::IsDefaultKey(*found)) return OkStatus();
     const Result<bool> guessable = Works(known.key);
     if (!guessable.ok() || !*guessable) return guessable.status();
     catalogpb::Write write;
     write.set_remove_access_key(found->id());
+    if (stays) {
+      // Only under its own name does it end with the next key.
+      Add(known, "remove the key " + found->name() + ", to rename it", write);
+      catalogpb::AccessKey& renamed = *write.mutable_fifth_key() = LimitsOf(*found);
+      write.clear_remove_access_key();
+      renamed.set_name(known.name);
+      renamed.set_secret(known.key.secret());
+      Add(known, "create the key " + known.name, write);
+      return OkStatus();
+    }
     Add(known, "remove the default key minioadmin, because there is another login", write);
     keys.erase(found);
     return OkStatus();

@@ -9,6 +9,7 @@
 #include "src/cluster/member/store_handle.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/default_key.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/node/node.h"
@@ -160,6 +161,12 @@ OwnKeys::Answer<catalogpb::AccessKey> OwnKeys::Add(
   }));
   const Status added = co_await Propose(write, *key, *me, call.deadline);
   if (!added.ok()) co_return added;
+  if (const auto known = std::ranges::find_if(keys->all, objects::IsDefaultKey);
+      known != keys->all.end()) {
+    write = objects::RemovalOfDefaultKey();
+    const Status removed = co_await Propose(write, *known, *me, call.deadline);
+    if (!removed.ok()) co_return removed;
+  }
   co_return key;
 }
 

@@ -10,6 +10,7 @@
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"
+#include "src/objects/catalog/default_key.h"
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/reads.h"
 #include "src/objects/chain/members_secret.h"
@@ -60,6 +61,16 @@ Result<catalogpb::ReadReply> ReadSettingsOf(member::StoreCopy& files, catalogpb:
   if (!begun.ok()) return begun.status();
   reply.clear_access_keys();
   return reply;
+}
+
+Result<bool> HasDefaultKey(mvcc::Store& store) {
+  catalogpb::Read read;
+  read.set_get_access_key(true);
+  read.mutable_caller()->set_access_key(kDefaultKeyIdAndSecret);
+  read.mutable_caller()->set_key_serial(SerialOfSecret(kDefaultKeyIdAndSecret));
+  const Result<catalogpb::ReadReply> reply = ReadAtOnce(store, read);
+  if (!reply.ok()) return reply.status();
+  return std::ranges::any_of(reply->access_keys(), IsDefaultKey);
 }
 
 }  // namespace
@@ -202,10 +213,25 @@ OperatorCalls::Later<catalogpb::WriteReply> OperatorCalls::Write(
     if (Status s = files.versions().Check(version::kNewCatalogWrites); !s.ok()) co_return s;
   }
   write.mutable_caller()->set_is_operator(true);
+  const bool adds_other_key = write.has_add_access_key() && !IsDefaultKey(write.add_access_key());
+  const Result<bool> ends_default_key = adds_other_key ? HasDefaultKey(files.store()) : false;
+  if (!ends_default_key.ok()) co_return ends_default_key.status();
   const env::Future<Result<std::string>> proposal;
   files.replica().Propose(EncodeBatch(batch), call.deadline, proposal.Setter());
   const Result<std::string> applied = co_await proposal;
-  co_return OnlyReplyOf(applied);
+  Result<catalogpb::WriteReply> reply = OnlyReplyOf(applied);
+  if (!*ends_default_key || !reply.ok() || reply->outcome() != catalogpb::OK) co_return reply;
+
+  // In an entry of its own, because a refused key must not leave the store without any.
+  member::StoreCopy* const later = FilesFor(*call.declared);
+  if (later == nullptr) co_return NotServing();
+  write = RemovalOfDefaultKey();
+  const env::Future<Status> removal =
+      background::Propose(later->replica(), EncodeBatch(batch), call.deadline);
+  const Status removed = co_await removal;
+  if (!removed.ok()) co_return removed;
+  log::Warn("a new access key takes the place of minioadmin, which is removed", {});
+  co_return reply;
 }
 
 OperatorCalls::Later<cairnpb::Objects> OperatorCalls::Figures(

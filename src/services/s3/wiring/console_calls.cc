@@ -8,6 +8,7 @@
 #include "src/base/invalid.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/env/loops.h"
+#include "src/objects/catalog/default_key.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/node/node.h"
 #include "src/services/s3/gateway/outcomes.h"
@@ -84,7 +85,7 @@ env::Routine<Status> TakeConsoleKey(ConsoleVisit& visit, std::string account) {
   if (request.user_id != 0) key.set_user(request.user.name);
   const auth::Digest owner =
       auth::HmacSha256(std::to_string(request.user_id), account + key.user());
-  key.set_id("console~" + Hex({owner.data(), 6}));
+  key.set_id(objects::kConsoleKeyPrefix + Hex({owner.data(), 6}));
   key.set_name(key.id());
   visit.caller.clear_is_operator();
   visit.caller.set_access_key(key.id());

@@ -98,23 +98,6 @@ Result<catalogpb::AccessKey> ReadNewKey(const Invocation& call) {
   return key;
 }
 
-// After a failure here, the next start of `cairn standalone` removes it.
-void RemoveDefaultKey(RootClient& cluster) {
-  catalogpb::Read read;
-  read.set_list_access_keys(true);
-  const auto listed = cluster.Ask(objects::calls::kRead, read);
-  const auto is_default = [](const catalogpb::AccessKey& key) {
-    return key.name() == kDefaultKeyName && key.id() == kDefaultKeyIdAndSecret;
-  };
-  if (!listed.ok() || std::ranges::none_of(listed->access_keys(), is_default)) return;
-  catalogpb::Write write;
-  write.set_remove_access_key(kDefaultKeyName);
-  const Status removed = objects::WriteAsOperator(cluster, write, {});
-  frontend::Complain(removed.ok() ? "the new key takes the place of minioadmin, which is removed"
-                                  : "minioadmin still works; run `cairn key rm minioadmin`",
-                     0);
-}
-
 Printed AddAsOperator(RootClient& cluster, const catalogpb::AccessKey& key) {
   catalogpb::Write write;
   *write.mutable_add_access_key() = key;
@@ -129,9 +112,7 @@ Printed AddAsOperator(RootClient& cluster, const catalogpb::AccessKey& key) {
                                      Quoted(key.user()) + "; see `cairn user ls`"},
        {catalogpb::MALFORMED, "a bucket's name or a prefix is too long"},
        {catalogpb::NO_SPACE, "there are too many keys, or the store `files` is full"}});
-  if (!added.ok()) return added;
-  if (key.name() != kDefaultKeyName) RemoveDefaultKey(cluster);
-  return ExportsOfKey(key);
+  return added.ok() ? Printed(ExportsOfKey(key)) : added;
 }
 
 Printed AddKey(RootClient& cluster, const Invocation& call) {

@@ -9,10 +9,6 @@
 
 namespace cairn::s3 {
 
-// The key that `cairn standalone` makes while the operator has given none. Any other key ends it.
-inline constexpr char kDefaultKeyName[] = "minio-default";
-inline constexpr char kDefaultKeyIdAndSecret[] = "minioadmin";
-
 frontend::Command KeyCommand();
 
 void DrawIdAndSecret(env::Executor& executor, catalogpb::AccessKey* key);
