@@ -266,11 +266,21 @@ class Sharding(unittest.TestCase):
 
     def check_leases_just_after_the_loss_of_root(self, nobody, lease):
         """The gateway remembers for a second that Bob may do anything."""
-        for command in ("user add bob:bob", "user grant-role bob root"):
+        for command in ("user add bob:bob", "user grant-role bob root", "role add wide",
+                        "role grant-permission wide readwrite users/0 users/7", "user grant-role bob wide"):
             self.cluster.etcdctl("--user=root:root", *command.split())
         bob = self.client(metadata=[("token", nobody("Authenticate", name="bob", password="bob").token)])
+        own = bob("LeaseGrant", TTL=600).ID
+
+        def in_two_shards(lease):
+            return [{"request_put": {"key": b"users/3", "lease": lease}}, bob.put_op(b"users/6")]
+
         self.assertEqual(bob.keep_alive(lease).TTL, 600)
         bob("UserRevokeRole", name="bob", role="root")
+        self.refused("permission denied", bob, "Put", key=b"users/3", lease=lease)
+        self.refused("permission denied", bob, "Txn", success=in_two_shards(lease))
+        bob("Put", key=b"users/3", lease=own)
+        bob("Txn", success=in_two_shards(own))
         self.refused("permission denied", bob, "LeaseLeases")
         self.refused("permission denied", bob.keep_alive, lease)
         self.refused("permission denied", bob, "LeaseRevoke", ID=lease)

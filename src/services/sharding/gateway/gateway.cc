@@ -13,14 +13,14 @@
 
 namespace cairn::sharding {
 
-Gateway::Gateway(env::Executor& executor, router::EtcdFrontEnd& front_end, ShardedStore& store,
+Gateway::Gateway(const member::HostView& host, router::EtcdFrontEnd& front_end, ShardedStore& store,
                  Calls& calls, const etcd::HeaderBase& header, OwnWrites own_writes)
     : router_(front_end.router()),
       name_(store.name()),
       clients_(router_.sites(), name_),
       root_(router_.sites(), name_),
-      identities_(executor, root_),
-      context_{.executor = executor,
+      identities_(host.executor(), root_),
+      context_{.executor = host.executor(),
                .store = store,
                .calls = calls,
                .limits = front_end.limits(),
@@ -29,9 +29,9 @@ Gateway::Gateway(env::Executor& executor, router::EtcdFrontEnd& front_end, Shard
                .clients = clients_,
                .root = root_,
                .identities = identities_,
-               .slices = std::make_shared<frontend::SliceQueue>(executor),
+               .slices = std::make_shared<frontend::SliceQueue>(host.executor()),
                .own_writes = std::move(own_writes)} {
-  ServeKeys();
+  ServeKeys(host);
   ServeRoot();
   clients_.HandleHttp("/", std::bind_front(&router::StoreRouter::ServeHttp, &router_));
   clients_.SetServing(true);
@@ -48,16 +48,16 @@ void Gateway::EndStreams() {
   for (const std::shared_ptr<Job>& job : std::vector(context_.jobs)) job->Stop();
 }
 
-void Gateway::ServeKeys() {
+void Gateway::ServeKeys(const member::HostView& host) {
   const auto own = std::ref(context_);
+  const auto write = [&](command::Kind kind) {
+    return std::bind_front(TakeWrite, own, std::cref(host), kind);
+  };
   clients_.HandleUnary("/etcdserverpb.KV/Range", std::bind_front(TakeRange, own));
   clients_.HandleStream("/etcdserverpb.KV/RangeStream", std::bind_front(TakeRangeStream, own));
-  clients_.HandleUnary("/etcdserverpb.KV/Put",
-                       std::bind_front(TakeWrite, own, command::Kind::kPut));
-  clients_.HandleUnary("/etcdserverpb.KV/DeleteRange",
-                       std::bind_front(TakeWrite, own, command::Kind::kDeleteRange));
-  clients_.HandleUnary("/etcdserverpb.KV/Txn",
-                       std::bind_front(TakeWrite, own, command::Kind::kTxn));
+  clients_.HandleUnary("/etcdserverpb.KV/Put", write(command::Kind::kPut));
+  clients_.HandleUnary("/etcdserverpb.KV/DeleteRange", write(command::Kind::kDeleteRange));
+  clients_.HandleUnary("/etcdserverpb.KV/Txn", write(command::Kind::kTxn));
   clients_.HandleStream("/etcdserverpb.Watch/Watch", std::bind_front(TakeWatch, own));
   // Large requests wait outside while many are on their way to the shards.
   clients_.SetGatekeeper([budgets = &context_.budgets](std::string_view, size_t bytes) {

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "src/cluster/member/host_view.h"
 #include "src/net/http/sites.h"
 #include "src/services/router/etcd_front_end.h"
 #include "src/services/sharding/gateway/context.h"
@@ -13,8 +14,8 @@ namespace cairn::sharding {
 
 class Gateway {
  public:
-  // The references must outlive this object. `front_end`, `store` and `calls` are those of this loop.
-  Gateway(env::Executor& executor, router::EtcdFrontEnd& front_end, ShardedStore& store,
+  // The references are those of this loop, and must outlive this object.
+  Gateway(const member::HostView& host, router::EtcdFrontEnd& front_end, ShardedStore& store,
           Calls& calls, const etcd::HeaderBase& header, OwnWrites own_writes);
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
@@ -25,7 +26,7 @@ class Gateway {
   void EndStreams();
 
  private:
-  void ServeKeys();
+  void ServeKeys(const member::HostView& host);
   void ServeRoot();
   // These make `site` pass a method on to a copy of the root, as it is.
   void PassUnary(http::Site& site, std::string_view path);

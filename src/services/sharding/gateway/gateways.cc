@@ -83,8 +83,8 @@ class LoopGateways final : private member::GroupObserver {
     // The same id as in the answers of the root's own services.
     const etcd::HeaderBase header{ClusterId(cluster_.value + root.value - kFirstGroup.value), self_,
                                   Term(1)};
-    gateways_[root] = std::make_unique<Gateway>(host_.executor(), front_end_, store, order_.calls(),
-                                                header, OwnWritesOf(root));
+    gateways_[root] = std::make_unique<Gateway>(host_, front_end_, store, order_.calls(), header,
+                                                OwnWritesOf(root));
     store.Keep(HandleOf(gateways_, root));
   }
   OwnWrites OwnWritesOf(GroupId root) {

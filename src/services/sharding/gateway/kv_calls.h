@@ -4,6 +4,7 @@
 #include <memory>
 #include <string_view>
 
+#include "src/cluster/member/host_view.h"
 #include "src/net/http/server.h"
 #include "src/services/sharding/gateway/context.h"
 #include "src/store/command/command.h"
@@ -20,7 +21,7 @@ void TakeReadingTxn(Context& context, const http::CallInfo& info, std::string_vi
                     http::UnaryCall call);
 
 // In writes.cc. `kind` is kPut, kDeleteRange or kTxn.
-void TakeWrite(Context& context, command::Kind kind, const http::CallInfo& info,
-               std::string_view message, http::UnaryCall call);
+void TakeWrite(Context& context, const member::HostView& host, command::Kind kind,
+               const http::CallInfo& info, std::string_view message, http::UnaryCall call);
 
 }  // namespace cairn::sharding

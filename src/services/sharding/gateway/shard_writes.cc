@@ -7,21 +7,11 @@
 
 #include "src/cluster/member/key_store_copy.h"
 #include "src/services/etcd/state/appliers/guard_applier.h"
-#include "src/services/sharding/state/parts.h"
+#include "src/services/sharding/order/gate_command.h"
 #include "src/services/sharding/state/shard_machine.h"
 
 namespace cairn::sharding {
 namespace {
-
-// The client's command within a command for the gate.
-std::optional<etcd::GuardedCommand> InnerCommand(std::string_view command) {
-  if (command.starts_with(static_cast<char>(kPrepare))) {
-    const std::optional<Prepare> prepare = codec::Parse<Prepare>(command.substr(1));
-    if (!prepare) return std::nullopt;
-    command = prepare->command;
-  }
-  return etcd::DecodeCommand(command);
-}
 
 // The gateway reads the rest of the answer, so that a slow client holds nothing here.
 LateAnswer LateAnswerOf(etcd::LateTxn late, int64_t revision) {

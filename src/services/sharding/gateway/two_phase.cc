@@ -5,6 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/services/sharding/order/gate_command.h"
 #include "src/services/sharding/state/commands.h"
 
 namespace cairn::sharding {
@@ -24,6 +25,7 @@ std::shared_ptr<TwoPhase> TwoPhase::Start(Context& context, Spec spec, const etc
     context.buffer.clear();
     WireWriter writer(&context.buffer);
     Write(writer, head);
+    if (own.leases_unchecked) writer.U8(kLeasesUnchecked);
     writer.Bytes(PrepareCommand(own.id, guard, own.txn, own.shards[i].bounds));
     context.calls.Call({own.shards[i].group, kWriteCall}, context.buffer, own.deadline,
                        self->Guard(std::bind_front(&TwoPhase::OnVote, self.get(), i)));

@@ -20,6 +20,7 @@ class TwoPhase final : public Work {
     TryId id;
     std::vector<Shard> shards;
     env::Time deadline;
+    bool leases_unchecked = false;  // see kLeasesUnchecked
   };
   // After an error with a known outcome, the shards that can be reached have released their parts.
   using Done = absl::AnyInvocable<void(Result<LateAnswer>)>;

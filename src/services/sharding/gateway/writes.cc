@@ -15,6 +15,7 @@
 #include "src/services/sharding/gateway/replay.h"
 #include "src/services/sharding/gateway/round.h"
 #include "src/services/sharding/gateway/two_phase.h"
+#include "src/services/sharding/order/gate_command.h"
 #include "src/services/sharding/state/commands.h"
 
 namespace cairn::sharding {
@@ -35,9 +36,9 @@ bool HasRanges(const etcd::TxnRequest& txn) {
 
 class WriteCall final : public CallJob {
  public:
-  WriteCall(Context& context, command::Kind kind, const http::CallInfo& info,
-            std::string_view message, http::UnaryCall call)
-      : CallJob(context, info, message, call), kind_(kind) {}
+  WriteCall(Context& context, version::Version agreed, command::Kind kind,
+            const http::CallInfo& info, std::string_view message, http::UnaryCall call)
+      : CallJob(context, info, message, call), agreed_(agreed), kind_(kind) {}
 
   void Take(const http::CallInfo& info, http::UnaryCall call) {
     if (Status status = Accept(); !status.ok()) return Fail(status);
@@ -87,11 +88,17 @@ class WriteCall final : public CallJob {
     return txn_;
   }
 
-  // A shard sees only its own keys of a lease.
   void Begin() override {
     conditions_.caller = identity().caller;
-    if (!identity().limited) [[likely]]
-      return Try();
+    if (identity().limited) [[unlikely]]
+      return CheckLeases();
+    // Without a user, a write passes only while authentication is off.
+    leases_unchecked_ = identity().caller != nullptr && agreed_ >= kLeasesUncheckedVersion;
+    Try();
+  }
+  // A shard sees only its own keys of a lease.
+  void CheckLeases() {
+    leases_unchecked_ = false;
     std::vector<int64_t> leases;
     etcd::EncodeCommand({}, kind_, message(), &context().buffer);
     LeasesOf(context().buffer, &leases);
@@ -123,8 +130,9 @@ class WriteCall final : public CallJob {
     }
     shards_.clear();
     for (const Shard& shard : shards) shards_.push_back(shard.group);
-    two_phase_ = TwoPhase::Start(context(), {txn_, id_, std::move(shards), deadline()}, guard,
-                                 head_, Then<&WriteCall::OnDecided>(this));
+    two_phase_ =
+        TwoPhase::Start(context(), {txn_, id_, std::move(shards), deadline(), leases_unchecked_},
+                        guard, head_, Then<&WriteCall::OnDecided>(this));
   }
   void SendTo(GroupId shard, const etcd::Guard& guard) {
     shards_ = {shard};
@@ -132,6 +140,7 @@ class WriteCall final : public CallJob {
     std::string head;
     WireWriter writer(&head);
     Write(writer, head_);
+    if (leases_unchecked_) writer.U8(kLeasesUnchecked);
     etcd::EncodeCommand(guard, kind_, message(), &bytes);
     bytes.insert(0, head);
     context().calls.Call({shard, kWriteCall}, bytes, deadline(), Then<&WriteCall::OnReply>(this));
@@ -171,6 +180,7 @@ class WriteCall final : public CallJob {
   void OnFailure(const Status& why) {
     if (why.outcome_unknown()) return Fail(why);
     if (why.reason() == Reason::kFenced) return Fail(etcd::LockIsLost(conditions_.fence));
+    if (leases_unchecked_ && why.reason() == Reason::kPermissionDenied) return CheckLeases();
     // If the root refuses a commit for a seal, the shards will say so in the next try.
     if (RefusalOf(why) != Refusal::kYield) refused_version_ = version_;
     TryAgain(why);
@@ -186,6 +196,7 @@ class WriteCall final : public CallJob {
                              etcd::ToEtcdError(why).message()));
   }
 
+  const version::Version agreed_;
   const command::Kind kind_;
   etcd::RequestOp only_;  // a put or a delete, until Txn takes it
   mvcc::KeyRange keys_;   // of that
@@ -195,6 +206,7 @@ class WriteCall final : public CallJob {
   int64_t version_ = 0, refused_version_ = -1;  // of the list: in this try, and one that may be old
   absl::InlinedVector<GroupId, 2> shards_;      // of this try
   TryId id_;
+  bool leases_unchecked_ = false;  // see kLeasesUnchecked
   bool repeated_ = false;
   std::optional<Round> round_;
   std::shared_ptr<TwoPhase> two_phase_;
@@ -203,9 +215,9 @@ class WriteCall final : public CallJob {
 
 }  // namespace
 
-void TakeWrite(Context& context, command::Kind kind, const http::CallInfo& info,
-               std::string_view message, http::UnaryCall call) {
-  Job::Make<WriteCall>(context, kind, info, message, call)->Take(info, call);
+void TakeWrite(Context& context, const member::HostView& host, command::Kind kind,
+               const http::CallInfo& info, std::string_view message, http::UnaryCall call) {
+  Job::Make<WriteCall>(context, host.cluster().agreed, kind, info, message, call)->Take(info, call);
 }
 
 }  // namespace cairn::sharding

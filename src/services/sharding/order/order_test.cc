@@ -3,6 +3,7 @@
 
 #include "src/services/etcd/state/request_records.h"
 #include "src/services/sharding/order/cluster_harness.h"
+#include "src/services/sharding/order/gate_command.h"
 #include "src/services/sharding/state/parts.h"
 
 namespace cairn::sharding::order_test {
@@ -188,6 +189,56 @@ TEST_F(OrderTest, ALeaseCostsOnlyTheShardsThatKnowIt) {
   EXPECT_EQ(now->lease_shards, std::vector{GroupOf("a")});
   ASSERT_TRUE(Until([&] { return !Leading("a").group().lessor().Find(7); }));
   EXPECT_EQ(root().feeds().Newest(GroupOf("z")), now->ItemOf(GroupOf("z")));
+}
+
+TEST_F(OrderTest, OnlyRootWritesWithUncheckedLeases) {
+  Lead(root_, 0);
+  Lead(GroupOf("a"), 1);
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(7);
+  grant.set_ttl(600);
+  ASSERT_TRUE(Commit(Command(Kind::kLeaseGrant, grant)).ok());
+  etcdserverpb::AuthRoleAddRequest role;
+  role.set_name("ann");
+  ASSERT_TRUE(Commit(Command(Kind::kRoleAdd, role)).ok());
+  etcdserverpb::AuthRoleGrantPermissionRequest permission;
+  permission.set_name("ann");
+  permission.mutable_perm()->set_permtype(authpb::Permission::READWRITE);
+  permission.mutable_perm()->set_key("a");
+  ASSERT_TRUE(Commit(Command(Kind::kRoleGrantPermission, permission)).ok());
+  for (const char* name : {"root", "ann"}) {
+    etcdserverpb::AuthUserAddRequest user;
+    user.set_name(name);
+    ASSERT_TRUE(Commit(Command(Kind::kUserAdd, user)).ok());
+    etcdserverpb::AuthUserGrantRoleRequest member;
+    member.set_user(name);
+    member.set_role(name);
+    ASSERT_TRUE(Commit(Command(Kind::kUserGrantRole, member)).ok());
+  }
+  const auto unchecked = [&](std::string_view user, int64_t lease) {
+    etcdserverpb::PutRequest put = PutOf("a", "v");
+    put.set_lease(lease);
+    std::string command;
+    etcd::EncodeCommand({.user = user}, Kind::kPut, put.SerializeAsString(), &command);
+    return Write("a", kLeasesUnchecked + command);
+  };
+  ASSERT_TRUE(Wait(BeginPut("a")).ok());
+  EXPECT_TRUE(Wait(unchecked("ann", 7)).ok()) << "authentication is off";
+
+  // The shard learns of the change only with the put's ticket.
+  world_.network().Block(*hosts_[0], *hosts_[1]);
+  std::string enable;
+  command::Encode(Kind::kAuthEnable, std::string(auth::kSecretBytes, 's'), &enable);
+  ASSERT_TRUE(Commit(enable).ok());
+  const auto early = unchecked("ann", 7);
+  world_.RunFor(milliseconds(10));
+  ASSERT_FALSE(Leading("a").group().directory().enabled());
+  world_.network().HealAll();
+  EXPECT_EQ(Wait(early).status().reason(), Reason::kPermissionDenied);
+
+  EXPECT_TRUE(Wait(unchecked("ann", 0)).ok());
+  EXPECT_EQ(Wait(unchecked("ann", 7)).status().reason(), Reason::kPermissionDenied);
+  EXPECT_TRUE(Wait(unchecked("root", 7)).ok());
 }
 
 TEST_F(OrderTest, TheOlderPartWaitsAndTheYoungerYields) {

@@ -7,6 +7,7 @@
 #include "src/base/slots.h"
 #include "src/replication/replica/errors.h"
 #include "src/services/frontend/quota.h"
+#include "src/services/sharding/order/gate_command.h"
 #include "src/services/sharding/order/member_calls.h"
 
 namespace cairn::sharding {
@@ -18,6 +19,11 @@ constexpr env::Duration kBetweenMeasurements = env::milliseconds(100);
 
 bool IsOfKind(std::string_view command, command::Kind kind) {
   return !command.empty() && command.front() == static_cast<char>(kind);
+}
+
+bool MayChangeUsers(const Item& item) {
+  return item.kind == Item::Kind::kOpen ||
+         (item.kind == Item::Kind::kCommand && !IsOfKind(item.body, command::Kind::kCompact));
 }
 
 // A replica that has stopped leads no more, and another copy can take the command.
@@ -88,6 +94,8 @@ void ShardLeader::Submit(std::string_view command, env::Time deadline, Done done
   }
   const Slot slot = TakeSlot(commands_, free_);
   Command& taken = commands_[slot];
+  taken.leases_unchecked = command.starts_with(kLeasesUnchecked);
+  if (taken.leases_unchecked) command.remove_prefix(1);
   taken.bytes = arena_.Copy(command);
   taken.deadline = deadline;
   taken.done = std::move(done);
@@ -266,6 +274,7 @@ void ShardLeader::ProposeItems(const Ticket& ticket) {
         command.empty() ? std::nullopt : codec::Parse<Item>(command.substr(1));
     if (!item || item->revision <= proposed_item_) continue;
     proposed_item_ = item->revision;
+    if (MayChangeUsers(*item)) users_item_ = item->revision;
     replica_.Propose(command, env::Time::Never(), [this](const Result<std::string>& reply) {
       if (reply.ok()) return;
       proposed_item_ = 0;
@@ -278,6 +287,10 @@ void ShardLeader::ProposeItems(const Ticket& ticket) {
 // An entry has no deadline, because closes must wait for it for as long as it may be applied.
 void ShardLeader::ProposeStamped(Slot slot, const Ticket& ticket, Stamp& stamp) {
   const Command& command = commands_[slot];
+  if (command.leases_unchecked && command.names_leases && !IsOfRoot(command)) {
+    return Finish(slot, Status(StatusCode::kPermissionDenied, Reason::kPermissionDenied,
+                               "the keys of the command's leases must be checked first"));
+  }
   if (command.footprint) {
     const Refusal obstacle = command.released ? Refusal::kYield : QueueObstacle(command);
     if (obstacle == Refusal::kYield) return Finish(slot, Refuse(obstacle));
@@ -293,6 +306,17 @@ void ShardLeader::ProposeStamped(Slot slot, const Ticket& ticket, Stamp& stamp) 
   ++unsettled_.back();
   replica_.Propose(stamped_, env::Time::Never(),
                    [this, slot](Result<std::string> reply) { OnApplied(slot, std::move(reply)); });
+}
+
+// The command is applied right after its ticket's items, or not at all. Those that are not applied yet
+// have passed ProposeItems. So unless one of them changes the users, it will meet the present ones.
+bool ShardLeader::IsOfRoot(const Command& command) const {
+  if (machine_.item() < users_item_) return false;
+  const auth::Directory& users = group_.directory();
+  if (!users.enabled()) return true;
+  const std::optional<etcd::GuardedCommand> inner = InnerCommand(command.bytes.view());
+  return inner &&
+         users.MayAdminister({std::string(inner->guard.user), inner->guard.user_since}).ok();
 }
 
 void ShardLeader::OnApplied(Slot slot, Result<std::string> reply) {

@@ -44,6 +44,7 @@ class ShardLeader final : public ShardGate {
     Done done;
     uint64_t ticket = 0;                   // the number of its last one
     bool names_leases = false;             // as of that ticket
+    bool leases_unchecked = false;         // it came with kLeasesUnchecked
     bool released = false;                 // a part whose gateway has given up
     std::unique_ptr<Footprint> footprint;  // for a part, and once it was blocked
   };
@@ -72,6 +73,8 @@ class ShardLeader final : public ShardGate {
   void OnTicket(const Result<std::string_view>& answer);
   void ProposeItems(const Ticket& ticket);
   void ProposeStamped(Slot slot, const Ticket& ticket, Stamp& stamp);
+  // Whether the command's user may do anything at the last ticket. If in doubt, it says no.
+  bool IsOfRoot(const Command& command) const;
   void OnApplied(Slot slot, Result<std::string> reply);
   void Settle(uint64_t ticket);
 
@@ -99,6 +102,7 @@ class ShardLeader final : public ShardGate {
 
   bool asking_ = false, listening_ = false;
   int64_t proposed_item_ = 0;
+  int64_t users_item_ = 0;  // the last proposed item that may change the users
   // For each ticket from first_ticket_ on: its commands in the log, and 1 until it is answered.
   std::deque<uint32_t> unsettled_;
   uint64_t first_ticket_ = 0;
