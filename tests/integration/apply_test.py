@@ -183,6 +183,12 @@ class Chart(unittest.TestCase):
         member.terminate()
         self.assertEqual(member.wait(PATIENCE_S), 0)
 
+        (self.folder / "closed").unlink()  # as if the container had ended just before it wrote that
+        member = self.member(self.folder / "first")
+        wait_for(lambda: self.answering("127.0.0.2") == 4, "the pod's next container runs")
+        member.terminate()
+        member.wait(PATIENCE_S)
+
         self.member(self.folder / "later")
         wait_for(lambda: self.answering("127.0.0.2") == 4, "a later pod does not wait")
         (self.folder / "apply.yml").write_text("roles: [readers]")

@@ -27,7 +27,7 @@ exec_for_this_pod() {
 # Whoever reaches an open cluster can make itself root. So if the chart closes it, other pods get no port before this
 # member has seen it closed. The file $CLOSED_MARK remembers that, because later starts may lack a majority.
 if [ -n "$CLOSED_MARK" ]; then
-  if [ ! -e "$CLOSED_MARK" ]; then
+  if [ ! -e "$CLOSED_MARK" ] && [ ! -e "$TMPDIR/closed" ]; then
     exec_for_this_pod "$@" &
     member=$!
     trap 'kill $member; wait $member; exit' TERM
