@@ -112,8 +112,8 @@ class Copies(unittest.TestCase):
         self.tree = describe(self.home.path)
         wait_for(lambda: not re.search(r"records +0 ", self.fs("status", "home")), "format version 5")
 
-    def backup(self, target):
-        done = run_cairn("backup", target, f"--endpoints={self.cluster.endpoints()}", "--command-timeout=60s")
+    def backup(self, target, *flags):
+        done = run_cairn("backup", target, *flags, f"--endpoints={self.cluster.endpoints()}", "--command-timeout=60s")
         self.assertEqual(done.returncode, 0, done.stderr)
         return target
 
@@ -143,6 +143,7 @@ class Copies(unittest.TestCase):
         self.assertEqual(self.home.unmount(), 0)
         row = self.row("home")
         file = self.backup(self.cluster.folder / "night.cairn")
+        bare = self.backup(self.cluster.folder / "bare.cairn", "--without-bytes")
         repository = self.backup(f"--repository={self.cluster.folder}/repository")
 
         self.refused("is in use", "create", "home", "--from", file)
@@ -163,12 +164,14 @@ class Copies(unittest.TestCase):
         self.assertIsNone(self.row("anna")["quota"])
 
         with MountCluster(1, production=True) as other:
-            self.refused("a saved file cannot be read", "create", "home", "--from", file, cluster=other)
+            self.refused("a saved file cannot be read", "create", "home", "--from", bare, cluster=other)
             self.assertIn("incomplete", other.fs("ls"))
             other.fs("rm", "home")
             other.fs("create", "home", repository, "--from-fs=home@monday")
             self.check("home", self.tree, other)
-            self.refused('left out "/anna/large"', "create", "rest", "--from", file, "--skip-lost", cluster=other)
+            other.fs("create", "whole", "--from", file, "--from-fs=home")
+            self.check("whole", newest, other)
+            self.refused('left out "/anna/large"', "create", "rest", "--from", bare, "--skip-lost", cluster=other)
             rest = describe(other.mount("rest").path)
             self.assertNotIn("anna/large", rest)
             self.assertIn("anna/symlink", rest)
