@@ -17,7 +17,7 @@ CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\
 # Those of frontend/permissions.h: the level, and what the handler checks.
 DEPENDING = {"OwnerOrRoot": ("user", "for the caller itself, unless it is root"),
              "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate"),
-             "WithSecretOfLeave": ("anybody", "with the secret that `cairn leave` has announced")}
+             "WithSecretOfLeave": ("anybody", "with the secret that a leaving member has announced")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
 CONSOLE_CALL = re.compile(r'ConsoleCall \w+\{ ?"([^"]+)", "([^"]*)", [\w:]*Level::k(\w+), audit::Kind::k(\w+)')
 
