@@ -2,6 +2,7 @@
 """Reads names of source files, and builds and runs the compiled tests of their folders in a build with sanitizers.
 
 A simulator's folder, or one without such tests, gets those that link its library. The most changed folders come first.
+With --until, it skips a test whose build would take longer than the time that is left.
 """
 
 import argparse
@@ -9,14 +10,21 @@ import collections
 import concurrent.futures
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import time
 
 import gaps
+import progress
 from test_files import files_by_test
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+JOBS = len(os.sched_getaffinity(0))
+# A build must leave this much time for its test.
+TEST_S = 30
+# As of progress.Folder.pace, until this folder has compiled enough to tell.
+USUAL_PACE = 1.0
 
 
 def built_in(source: str) -> pathlib.PurePath:
@@ -43,11 +51,20 @@ def tests_of(sources: list[str], build: pathlib.Path, further_seeds: bool) -> li
     return [(name, programs[name]) for name in names]
 
 
+def fits(deadline: float | None, folder: progress.Folder, program: str) -> bool:
+    """Whether the program can be built and run in time, even if ccache has none of it."""
+    if deadline is None:
+        return True
+    left_s = deadline - time.time() - TEST_S
+    if left_s <= 0:
+        return False
+    units = [folder.cost([step]) for step in folder.steps_for([program]) or []]
+    return max([sum(units) / JOBS, *units]) * (folder.pace() or USUAL_PACE) <= left_s
+
+
 def compile_until(deadline: float | None, build: pathlib.Path, program: str) -> bool:
     """False if the time has run out. Ends this program if the compiler fails."""
-    if deadline is not None and time.time() >= deadline:
-        return False
-    with subprocess.Popen(["ninja", "--quiet", "-C", build, f"-j{len(os.sched_getaffinity(0))}", program]) as ninja:
+    with subprocess.Popen(["ninja", "--quiet", "-C", build, f"-j{JOBS}", program]) as ninja:
         try:
             if ninja.wait(None if deadline is None else deadline - time.time()) != 0:
                 sys.exit(f"{program} does not build with sanitizers")
@@ -75,23 +92,25 @@ def main() -> None:
     parser.add_argument("build", type=pathlib.Path, help="a build folder that CMake has configured")
     parser.add_argument("--all", action="store_true", help="also the simulators' further seeds, which take long")
     parser.add_argument("--until", type=float, help="stop at this time, in seconds since 1970")
+    parser.add_argument("--skip", default="^$", metavar="REGEX", help="leave out these tests, which have run already")
     options = parser.parse_args()
     build = options.build.resolve()
-    tests = tests_of(sys.stdin.read().split(), build, options.all)
-    runs: list[concurrent.futures.Future[bool | None]] = []
+    folder = progress.Folder(build)
+    tests = [(name, program) for name, program in tests_of(sys.stdin.read().split(), build, options.all)
+             if not re.search(options.skip, name)]
+    runs: dict[str, concurrent.futures.Future[bool | None]] = {}
     # Two at a time: a test runs beside the compiler of the next one, or beside that test.
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for name, program in tests:
-            if len(running := [run for run in runs if not run.done()]) > 1:
+            if len(running := [run for run in runs.values() if not run.done()]) > 1:
                 concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED)
-            if not compile_until(options.until, build, program):
-                break
-            runs.append(pool.submit(passes, options.until, build, name))
-    results = {name: run.result() for (name, _), run in zip(tests, runs)}
-    if left := [name for name, _ in tests if results.get(name) is None]:
-        print(f"The time is up. {len(left)} of {len(tests)} tests have passed only without sanitizers.")
-        for name in left:
-            gaps.note(name, gaps.UNSANITIZED)
+            if fits(options.until, folder, program) and compile_until(options.until, build, program):
+                runs[name] = pool.submit(passes, options.until, build, name)
+    results = {name: runs[name].result() if name in runs else None for name, _ in tests}
+    for name, result in results.items():
+        gaps.note(name, {True: gaps.PASSED, False: gaps.FAILED, None: gaps.UNSANITIZED}[result])
+    if left := [name for name, result in results.items() if result is None]:
+        print(f"There was no time for {len(left)} of {len(tests)} tests with sanitizers. ./x hunt runs them.")
     if failed := [name for name, result in results.items() if result is False]:
         sys.exit(f"These tests have failed with sanitizers: {' '.join(failed)}")
 

@@ -1,7 +1,7 @@
 """Decides whether a test may try a request again, and counts the retries for which it has injected no fault.
 
 A retry can hide a bug: a sound cluster that refuses every tenth put would pass. But a starved machine causes elections
-too, so such a retry does not fail the test. `./x test` counts it in its last line, and `./x release` allows none.
+too, so such a retry does not fail the test. `./x test` counts it at its end, and `./x release` allows none.
 
 The faults are signals, restarts and changes of members. The first start of a cluster is not one.
 """

@@ -330,6 +330,7 @@ class Script(unittest.TestCase):
         self.tools = self.folder / "tools"
         self.tools.mkdir()
         shutil.copy(ROOT / "x", self.folder)
+        shutil.copytree(ROOT / "tools/x", self.tools / "x")
         for tool in ("sh", "chmod", "dirname", "dpkg", "find", "grep", "mkdir", "rm", "sed", "tee"):
             (self.tools / tool).symlink_to(shutil.which(tool))
         self.stand_in("id", "echo 1000")
@@ -397,11 +398,11 @@ esac''')
 
     def test_every_named_target_is_built_and_every_named_test_is_run(self):
         self.installed(_=1)
-        for tool in ("cmake", "ninja", "python3"):
+        for tool in ("cmake", "python3"):
             self.stand_in(tool, f'echo {tool} "$@" >>asked')
         self.stand_in("ctest", 'echo ctest "$@" >>asked; [ "$5" = rfat ] && n=0 || n=1; echo "Total Tests: $n"')
-        for words, asked in (("build", r"cmake --build build/release .* --target all"),
-                             ("build debug cairn wal_test", r"cmake --build build/debug .* --target cairn wal_test"),
+        for words, asked in (("build", r"python3 -B tools/progress.py .* build/release all"),
+                             ("build debug cairn wal_test", r"python3 .* build/debug cairn wal_test"),
                              ("test wal raft", r"ctest .* -R wal\|raft")):
             told = self.x(*words.split())
             self.assertEqual(told.returncode, 0, told.stdout)
@@ -411,15 +412,40 @@ esac''')
             self.assertEqual(told.returncode, 1)
             self.assertIn(error, told.stdout)
 
+    def test_the_last_line_counts_the_tests_also_after_a_failure(self):
+        self.installed(_=1)
+        shutil.copy(ROOT / "tools/gaps.py", self.tools)
+        self.stand_in("python3", f'[ "$2" != tools/gaps.py ] || exec {sys.executable} "$@"')
+        self.stand_in("cmake", "mkdir -p build/debug")
+        (self.tools / "ctest").symlink_to(shutil.which("ctest"))
+        listing = self.folder / "build/debug/CTestTestfile.cmake"
+        listing.parent.mkdir(parents=True)
+        passing = 'add_test(good /bin/true)\nadd_test(shy /bin/echo "OK (skipped=2)")\n'
+        failing = "add_test(bad /bin/false)\nadd_test(missing /nowhere)\n"
+        for tests, status, end in ((passing + failing, 8, "failed: bad missing\n2 passed, 2 failed\n"),
+                                   (passing, 0, "2 skipped cases: shy\n2 passed, 0 failed\n")):
+            listing.write_text(tests)
+            told = self.x("test", "debug")
+            self.assertEqual((told.returncode, told.stdout[-len(end):]), (status, end), told.stdout)
+
+    def test_the_help_of_endurance_lists_the_runs_that_there_are(self):
+        self.installed(_=1)
+        (self.tools / "cat").symlink_to(shutil.which("cat"))
+        listed = re.findall(r"(?m)^  (--\w+)", self.x("endurance", "--help").stdout)
+        script = (ROOT / "x").read_text()
+        rows = dict(re.findall(r"(?m)^(--\w+) +\S+ +([\w/.-]+)", script))
+        self.assertCountEqual(listed, [*rows, *re.findall(r"(?m)^ +(--\w+)\) shift;", script)])
+        self.assertEqual([path for path in rows.values() if path.endswith(".py") and not (ROOT / path).exists()], [])
+
     def test_a_package_counts_only_in_a_version_that_will_do(self):
         for version, missing in (("1.74.0.3", True), ("1.83.0.2+b2", False)):
             self.installed(libboost_dev=version, **{"libboost1.81_dev": "", "_": 1})
-            self.stand_in("cmake", "echo 'ninja: no work to do.'")
+            self.stand_in("cmake", "exit 1")
             self.assertEqual("libboost" in self.x("build").stdout, missing, version)
 
     def test_new_servers_stay_off_and_a_closed_terminal_leaves_no_shield_behind(self):
         shield, presets = self.folder / "policy-rc.d", self.folder / "presets"
-        script = self.folder / "x"
+        script = self.tools / "x/packages.sh"
         script.write_text(script.read_text().replace("/usr/sbin/policy-rc.d", str(shield))
                           .replace("/run/systemd/system-preset", str(presets)))
         self.installed(git="", _=1)
@@ -446,7 +472,8 @@ esac''')
 
     def test_a_build_folder_from_elsewhere_is_made_anew(self):
         self.installed(_=1)
-        self.stand_in("cmake", "mkdir -p build/release; echo 'ninja: no work to do.'")
+        self.stand_in("cmake", "mkdir -p build/release")
+        self.stand_in("python3", "true")
         built = self.folder / "build" / "release"
         built.mkdir(parents=True)
         for home, kept in ((built, True), ("/somewhere/else", False)):
