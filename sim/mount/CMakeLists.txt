@@ -9,9 +9,7 @@ cairn_library(sim_mount
 cairn_plug_in(cairn-sim cairn_sim_mount)
 
 cairn_seeds(mount 6 28 --mount)
-# Seed 1 takes ten times as long as these.
-add_test(NAME sim_mount_lanes_seeds COMMAND cairn-sim --mount --group-loops 4 --seeds 2..3 --quiet)
-set_tests_properties(sim_mount_lanes_seeds PROPERTIES LABELS sim)
+cairn_seeds(mount_lanes 1 2 --mount --group-loops 4)
 # Stale names lead to a removed directory, and to a deleted file.
 foreach(seed 1798569595006 1798569595078)
   add_test(NAME sim_mount_seed_${seed} COMMAND cairn-sim --mount --group-loops 4 --seed ${seed} --quiet)
