@@ -13,6 +13,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+PROGRAM = ROOT / "build/fuzz/fuzz/cairn-fuzz"
 # No input of this size should take that much time or memory.
 LIMITS = ["-max_len=8192", "-timeout=60", "-malloc_limit_mb=256"]
 INTERRUPTED = 72  # libFuzzer's exit status after Ctrl-C
@@ -30,10 +31,7 @@ def parse_options() -> argparse.Namespace:
                         help="how many targets run at once (default: one for each core)")
     parser.add_argument("--corpus", type=pathlib.Path, default=ROOT / "build/fuzz/corpus",
                         help="keeps inputs for the next run, logs and findings (default: build/fuzz/corpus)")
-    parser.add_argument("--resume", type=pathlib.Path, metavar="FILE",
-                        help="note there the targets that have passed, and leave out those that it names")
-    parser.add_argument("--binary", type=pathlib.Path, default=ROOT / "build/fuzz/fuzz/cairn-fuzz",
-                        help=argparse.SUPPRESS)
+    parser.add_argument("--binary", type=pathlib.Path, default=PROGRAM, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.seconds < 1 or options.jobs < 1:
         parser.error("--seconds and --jobs must be 1 or more")
@@ -42,10 +40,6 @@ def parse_options() -> argparse.Namespace:
         if name not in known:
             parser.error(f"there is no target {name}; choose from {', '.join(known)}")
     options.names = list(dict.fromkeys(options.names)) or known
-    if options.resume and options.resume.exists():
-        passed = options.resume.read_text(encoding="utf-8").split()
-        print(f"passed before: {' '.join(passed)}")
-        options.names = [name for name in options.names if name not in passed]
     return options
 
 
@@ -61,16 +55,14 @@ def fuzz(name: str, options: argparse.Namespace) -> bool:
         status = status or subprocess.run(
             [*program, *LIMITS, f"-max_total_time={options.seconds}", f"-artifact_prefix={corpus}-", str(corpus),
              *findings], stdout=output, stderr=output).returncode
-    if status == 0 and options.resume:
-        with options.resume.open("a", encoding="utf-8") as passed:
-            passed.write(f"{name}\n")
     verdict = VERDICTS.get(status, "FAILED")
     text = log.read_text(encoding="utf-8", errors="replace")
     inputs, edges = [(0, 0), *PROGRESS.findall(text)][-1]
     lines = [f"{name}: {int(inputs):,} inputs, {int(edges):,} edges: {verdict}"]
     if status not in VERDICTS:
         lines += [*CAUSE.findall(text)[:1], f"the report is in {log}"]
-        lines += [f"to repeat it: {shlex.join([*program, *LIMITS, path])}" for path in FINDING.findall(text)]
+        for path in FINDING.findall(text)[-1:]:  # earlier ones were only slow
+            lines += [f"the input is in {path}", f"to repeat it: {shlex.join([*program, *LIMITS, path])}"]
     print("\n  ".join(lines), flush=True)
     return status == 0
 

@@ -8,10 +8,13 @@ finds is a gap in the tests; the exit status is then 1.
 Three searches look for a mutation, one after another until one finds it: a test written for it, the simulator, and the
 random worlds of the core (src/raft/world_test.cc). --by selects one of them. --write generates
 docs/internals/mutations.md, and --describe only its list of all mutations.
+
+With --finds=1, the seed that last found a mutation runs first. Another seed that finds it is recorded instead.
 """
 
 import argparse
 import concurrent.futures
+import fcntl
 import functools
 import json
 import os
@@ -33,6 +36,8 @@ from bench.suite import report
 # Maximum length of a row in the page, see tests/docs_lines_test.py.
 MOST_IN_ROWS = 160
 PAGE = ROOT / "docs/internals/mutations.md"
+# Each line has a mutation, the search that has found it, and the seed.
+FINDING_SEEDS = ROOT / "tests/hunt/mutation_seeds.txt"
 
 SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 LEDGER = "src/objects/ledger/objects_ledger_test"
@@ -153,9 +158,21 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     return args
 
 
-def known(binary: str) -> dict[str, str]:
-    out = subprocess.run([binary, "--list-mutations"], check=True, capture_output=True, text=True).stdout
-    return dict(line.split(": ", 1) for line in out.splitlines())
+def programs(name: str) -> list[str]:
+    """The targets that the search for this mutation needs."""
+    return [os.path.basename(UNITS[name][0])] if name in UNITS else ["cairn-sim", "raft_world_test"]
+
+
+def finding_seeds(**new: tuple[str, int]) -> dict[str, tuple[str, int]]:
+    """Records `new`, and returns all. Several searches may do this at once."""
+    with open(FINDING_SEEDS, "r+", encoding="utf-8") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        found = {name: (where, int(seed)) for name, where, seed in map(str.split, file)} | new
+        if new:
+            file.seek(0)
+            file.write("".join(f"{name} {where} {seed}\n" for name, (where, seed) in sorted(found.items())))
+            file.truncate()
+    return found
 
 
 @functools.cache
@@ -175,19 +192,25 @@ class Search:
         self.gaps: list[int] = []  # number of seeds for each find
         self.by: list[str] = []  # what found it
         self.where = ""  # the search that found it, by its name for --by
+        self.seed: Optional[int] = None  # of the last find
         self.seeds = 0
         self.seconds = 0.0
 
     def run(self, args: argparse.Namespace) -> "Search":
         begun = time.monotonic()
-        searches: dict[str, Callable[[], None]] = {
-            "unit": self.run_unit,
-            "sim": lambda: self.search(args, self.simulate),
-            "worlds": lambda: self.search(args, self.run_worlds)}
-        for where, search in searches.items():
+        # For a measurement, the known seed would make the tests look better than they are.
+        known = finding_seeds().get(self.name) if args.finds == 1 and not args.write else None
+        tries = [(known[0], known[1], 1)] if known else []
+        tries += [(where, args.first, args.most) for where in ("unit", "sim", "worlds")]
+        for where, first, count in tries:
             if args.by in (where, "any") and not self.gaps:
-                search()
+                if where == "unit":
+                    self.run_unit()
+                else:
+                    self.search(args, self.simulate if where == "sim" else self.run_worlds, first, count)
                 self.where = where if self.gaps else ""
+        if args.finds == 1 and self.seed is not None and (self.where, self.seed) != known:
+            finding_seeds(**{self.name: (self.where, self.seed)})
         self.seconds = time.monotonic() - begun
         return self
 
@@ -236,11 +259,11 @@ class Search:
             self.gaps.append(1)
             self.by.append(test)
 
-    def search(self, args: argparse.Namespace, run: Callable[[argparse.Namespace, int, int], Find]) -> None:
+    def search(self, args: argparse.Namespace, run: Callable[[argparse.Namespace, int, int], Find], seed: int,
+               count: int) -> None:
         self.seeds = 0
-        seed = args.first
         since = seed  # the seed after the last find
-        end = args.first + args.most
+        end = seed + count
         while seed < end and len(self.gaps) < args.finds:
             found = run(args, seed, end - 1)
             if found is None:
@@ -253,7 +276,7 @@ class Search:
                 continue
             self.gaps.append(at - since + 1)
             self.by.append(finder)
-            since = seed
+            self.seed, since = at, seed
 
     @staticmethod
     def finder(text: str) -> str:
@@ -271,6 +294,9 @@ class Search:
     def line(self) -> str:
         if not self.gaps:
             return f"{self.name:28} NOT FOUND in {self.seeds} seeds ({self.seconds:.0f} s)"
+        if len(self.gaps) == 1:
+            seed = "" if self.seed is None else f" in seed {self.seed}, after {self.seeds - 1} others"
+            return f"{self.name:28} found by {self.by[0]}{seed} ({self.where}, {self.seconds:.0f} s)"
         return (f"{self.name:28} median {statistics.median(self.gaps):5g} seeds  "
                 f"({len(self.gaps)} finds in {self.seeds} seeds, {self.seconds:.0f} s; "
                 f"{self.where}: {', '.join(self.finders())})")
@@ -372,12 +398,12 @@ def search_all(names: list[str], args: argparse.Namespace) -> list[Search]:
 def main(arguments: list[str]) -> int:
     args = parse(arguments)
     if args.programs:
-        print("cairn-sim raft_world_test", *sorted({os.path.basename(binary) for binary, _ in UNITS.values()}))
+        print(*sorted({program for name in declared() for program in programs(name)}))
         return 0
     if args.describe:
         PAGE.write_text(with_list(PAGE.read_text(encoding="utf-8"), declared()), encoding="utf-8")
         return 0
-    all_names = known(args.binary)
+    all_names = declared()
     names = args.names or list(all_names)
     for name in names:
         if name not in all_names:

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the previous release from git, for the tests that upgrade from it, and prints the folder with the result."""
+"""Builds the previous release from git, for the tests that upgrade from it, and prints the folder with the result.
+
+A release never changes, so the result is kept until `./x clean`."""
 
 import argparse
 import pathlib
@@ -19,21 +21,27 @@ def call(*command: str | pathlib.Path) -> None:
     subprocess.run(command, stdout=sys.stderr, check=True)
 
 
+def make(packages: bool) -> None:
+    if not CHECKOUT.exists():
+        call("git", "clone", "--no-checkout", ROOT, CHECKOUT)
+    call("git", "-C", CHECKOUT, "checkout", "--force", "--detach", COMMIT)
+    # Its own `./x package` would compile everything a second time, with a profile.
+    more = ["cairn-portable", "cairn_libraries"] if packages else []
+    call(CHECKOUT / "x", "build", "release", "cairn", "cairn-sqlite", *more)
+    if packages:
+        call(sys.executable, "-B", CHECKOUT / "packaging/package.py", PROGRAMS, PACKAGES)
+        shutil.copytree(CHECKOUT / "packaging/chart", PACKAGES / "chart", dirs_exist_ok=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--packages", action="store_true", help="make its packages too, and put its chart beside them")
     packages = parser.parse_args().packages
-    if not CHECKOUT.exists():
-        call("git", "clone", "--no-checkout", ROOT, CHECKOUT)
-    call("git", "-C", CHECKOUT, "checkout", "--force", "--detach", COMMIT)
-    call("cmake", "-S", CHECKOUT, "--preset=release")
-    # Its own `./x package` would compile everything a second time, with a profile.
-    more = ["cairn-portable", "cairn_libraries"] if packages else []
-    call("cmake", "--build", PROGRAMS, "--target", "cairn", "cairn-sqlite", *more)
-    if packages:
-        call(sys.executable, "-B", CHECKOUT / "packaging/package.py", PROGRAMS, PACKAGES)
-        shutil.copytree(CHECKOUT / "packaging/chart", PACKAGES / "chart", dirs_exist_ok=True)
-    print(PACKAGES if packages else PROGRAMS)
+    folder = PACKAGES if packages else PROGRAMS
+    if not (complete := folder / "complete").exists():
+        make(packages)
+        complete.touch()
+    print(folder)
 
 
 if __name__ == "__main__":

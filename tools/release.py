@@ -1,231 +1,183 @@
 #!/usr/bin/env python3
-"""Runs everything that must pass before a release. It needs root, and about a day on two cores.
+"""Runs what must pass before a release, beside ./x ci. It needs root.
 
-A step that has passed for the committed tree is not run again, so the same command resumes after an interruption.
-A step fails if a test skips a case or retries without a fault, or if fresh seeds miss a situation that is not rare.
+Open findings run first, and block the release until they pass. A step that has passed runs again only when a file that
+it reads has changed, so the same command resumes after an interruption. See docs/internals/testing.md#before-a-release.
 """
 
 import argparse
-import concurrent.futures
+import dataclasses
+import hashlib
+import json
+import math
 import os
 import pathlib
-import random
-import re
-import shlex
-import shutil
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 
+import checks
 import gaps
-import previous_release
+import runner
+from checks import ROOT, Check
+from children import Children
+from runner import duration, say
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-SEEDS = 200
-LIVES_MINUTES = 90
-UPGRADE_MINUTES = 20
-# These gaps fail no step: docs/internals/testing.md#before-a-release says why. The step `seeds` has its own rule for
-# what is not reached.
-ONLY_COUNTED = {gaps.SIM_SKIPPED, gaps.SIM_EXCUSED, gaps.SIM_NOT_REACHED, gaps.UNRACED, gaps.COMMAND_RETRIED}
-NODE_FOLDER = ROOT / "build/new-node"
+RESULTS = ROOT / "build/proof"
+# A step fails if it takes this many times its budget.
+SLOW_MACHINE = 1.7
+# A test that has one of these has looked away. The page says why the other gaps fail no step.
+FORBIDDEN_GAPS = {gaps.SKIPPED, gaps.RETRIED, gaps.STARVED}
+# The tests with the most traffic between threads. `./x hunt` runs all.
+THREADED_TESTS = "(crash|services|loops|watch|zookeeper|s3_append)$"
+
+# Git's pathspecs. No step reads tests/hunt, so a new finding voids no result. The program also holds the manual, for
+# its console, but only the step `package` depends on that.
+EVERY_STEP = ("x", "tools/x", "CMakeLists.txt", "CMakePresets.json", "cmake", "include", "proto", "src", ":!*_test.cc",
+              *(f"tools/{name}.py" for name in ("release", "checks", "runner", "children", "gaps")))
+CLUSTERS = ("tests/integration", "tools/local_cluster.py")
+HARNESS = (*CLUSTERS, ":!*_test.py")
+LIVES = ("tests/lives", *HARNESS)
 
 
-class StepFailed(Exception):
-    pass
-
-
+@dataclasses.dataclass(frozen=True)
 class Step:
-    """One step of the proof of one tree. Its log, and the mark that it has passed, lie in `folder`."""
-
-    def __init__(self, action: Callable[["Step"], None], folder: pathlib.Path) -> None:
-        self.action, self.name = action, action.__name__
-        self.log = folder / f"{self.name}.log"
-        self.mark = folder / f"{self.name}.passed"
-        # A command that takes hours notes here what it need not repeat after an interruption or a failure.
-        self.progress = folder / f"{self.name}.progress"
-
-    def call(self, *command: object) -> None:
-        words = [str(word) for word in command]
-        with open(self.log, "a", encoding="utf-8") as log:
-            print("$", shlex.join(words), file=log, flush=True)
-            status = subprocess.run(words, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log).returncode
-        if status != 0:
-            raise StepFailed(f"{shlex.join(words)} ended with status {status}")
-
-    def run(self) -> str:
-        """Returns the counts of the gaps that a release may have."""
-        print(f"{self.name}: running, see {os.path.relpath(self.log)}", flush=True)
-        self.log.parent.mkdir(parents=True, exist_ok=True)
-        self.log.write_text("")
-        self.mark.unlink(missing_ok=True)
-        gaps.NOTES.unlink(missing_ok=True)
-        self.action(self)
-        self.progress.unlink(missing_ok=True)
-        found = gaps.in_output(self.log.read_text(errors="replace"))
-        found.update({kind: counts.total() for kind, counts in gaps.noted().items()})
-        if kinds := found.keys() - ONLY_COUNTED:
-            raise StepFailed(f"it has {' and '.join(sorted(kinds))}")
-        return ", ".join(f"{count} {kind}" for kind, count in found.items())
+    name: str
+    what: str
+    minutes: float  # its budget, without builds
+    checks: Callable[[float], list[Check]]  # for a budget in seconds
+    reads: tuple[str, ...]
 
 
-def lint(step: Step) -> None:
-    """format, layers, scripts, and clang-tidy on all files"""
-    step.call("./x", "lint", "--all")
+def in_equal_shares(make: Callable[[float], list[Check]]) -> Callable[[float], list[Check]]:
+    """The rest of the budget is for each check's start, and for its last case."""
+    return lambda seconds: make(0.85 * seconds / math.ceil(len(make(0)) / runner.CORES))
 
 
-def tests(step: Step) -> None:
-    """all unit and integration tests, and the fixed seeds"""
-    step.call("./x", "test", "--all")
+def package(seconds: float) -> list[Check]:
+    # As in ./x package.
+    fits = [*checks.PYTHON, "packaging/pgo.py", "fits", "packaging/profile.tar.xz", os.environ.get("CXX", "c++")]
+    preset = "package" if subprocess.run(fits, cwd=ROOT).returncode == 0 else "release"
+    return [Check("package/debian", ("./x", "package"), seconds,
+                  checks.build(preset, "cairn-portable", "cairn-sqlite", "cairn_libraries"))]
 
 
-def simulators() -> list[list[str]]:
-    """The options of each simulator that has fixed seeds."""
-    return [options.split() for path in sorted(ROOT.glob("sim/**/CMakeLists.txt"))
-            for options in re.findall(r"(?m)^\s*cairn_seeds\(\w+ \d+ \d+(.*)\)", path.read_text(encoding="utf-8"))]
+STEPS = (
+    Step("seeds", "fresh seeds, with equal time for each simulator", 20, in_equal_shares(checks.seeds),
+         ("sim", "tests/expensive_checks.cc")),
+    Step("lives", "random lives of real clusters", 15, lambda seconds: [checks.lives(seconds, upgrade=False)], LIVES),
+    Step("upgrade", "lives that begin on the previous release, and upgrade one machine at a time", 15,
+         lambda seconds: [checks.lives(seconds, upgrade=True)], (*LIVES, "tools/previous_release.py")),
+    Step("races", "some integration tests, on members with several loops and ThreadSanitizer", 15,
+         lambda seconds: [checks.races("some", THREADED_TESTS, seconds / 60)], CLUSTERS),
+    Step("fuzzers", "random input, with equal time for each parser", 10, in_equal_shares(checks.fuzzers),
+         ("fuzz", "tools/fuzz.py")),
+    Step("package", "the Debian packages and the portable binary", 5, package,
+         ("packaging", "examples", "docs", "README.md", "LICENSE")),
+    Step("systemd", "the package under systemd, beginning with the previous release's", 20,
+         lambda seconds: [checks.on_hosts("systemd/year", "--systemd", seconds / 60)],
+         ("packaging", "tests/hosts", *HARNESS, "tools/previous_release.py")),
+)
 
 
-def missed_situations(output: str) -> list[str]:
-    """The simulators may miss nothing but a RARE_PROBE."""
-    rare = {f"it never happened that {branch}" for path in ROOT.glob("src/**/*.cc")
-            for branch in re.findall(r'RARE_PROBE\("\w+",\s*"([^"]+)"', path.read_text(encoding="utf-8"))}
-    return sorted(set(re.findall(r"(?m)^not reached: (.*)$", output)) - rare)
+def git(*words: str) -> str:
+    return subprocess.check_output(["git", *words], cwd=ROOT, text=True)
 
 
-def seeds(step: Step) -> None:
-    """fresh seeds of each simulator"""
-    step.call("./x", "sim", "--help")  # builds it
-    first = random.randrange(10**6, 10**12)
-    command = ["build/release/sim/cairn-sim", f"--seeds={first}..{first + SEEDS - 1}", "--quiet", "--twice-every=50"]
-
-    def failure_of(options: list[str]) -> str:
-        try:
-            step.call(*command, *options)
-        except StepFailed as failure:  # it would make the pool drop the simulators that still wait
-            return str(failure)
-        return ""
-    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        failures = list(filter(None, pool.map(failure_of, simulators())))
-    if missed := missed_situations(step.log.read_text(errors="replace")):
-        failures.append(f"in {SEEDS} seeds of a simulator, {'; '.join(missed)}")
-    if failures:
-        raise StepFailed("; ".join(failures))
+def uncommitted(step: Step) -> str:
+    return git("status", "--short", "--", *EVERY_STEP, *step.reads)
 
 
-def lives(step: Step) -> None:
-    """random lives of real clusters"""
-    step.call("./x", "lives", f"--minutes={LIVES_MINUTES}", "--strict")
+def result_file(step: Step) -> pathlib.Path:
+    """It exists if the step has passed on the files that it now reads."""
+    ids = git("ls-files", "--stage", "--", *EVERY_STEP, *step.reads)
+    return RESULTS / f"{step.name}-{hashlib.sha256(ids.encode()).hexdigest()[:16]}.json"
 
 
-def upgrade(step: Step) -> None:
-    """lives that begin on the previous release's own binary, and upgrade one machine at a time"""
-    step.call("./x", "deps")
-    step.call(sys.executable, "-B", previous_release.__file__)
-    # No --strict: so few lives would miss some kind of step by chance.
-    step.call("./x", "lives", f"--minutes={UPGRADE_MINUTES}", f"--previous={previous_release.PROGRAMS}/cairn")
+def has_passed(step: Step) -> bool:
+    return result_file(step).exists() and not uncommitted(step)
 
 
-def hosts(step: Step) -> None:
-    """the package under systemd, and the image under Docker and a kubelet, beginning with the previous release's"""
-    step.call("./x", "endurance", "--systemd")
-    step.call("./x", "endurance", "--containers")
+def run_step(step: Step, run: runner.Runner) -> str:
+    """Returns why it has failed, or nothing."""
+    result = result_file(step)
+    result.unlink(missing_ok=True)
+    wanted = step.checks(60 * step.minutes)
+    builds = run.build(wanted)
+    began, limit_s = time.monotonic(), 60 * step.minutes * SLOW_MACHINE
+    runs = list(run.run(wanted, limit_s))
+    seconds = time.monotonic() - began
+    if failed := [each.check.name for each in runs if each.verdict == runner.FAILED]:
+        return " ".join(failed)
+    if sum(each.verdict == runner.PASSED for each in runs) < len(wanted):
+        return "it was interrupted" if run.children.interrupted else f"it needs more than {duration(limit_s)}"
+    for each in runs:
+        if kinds := gaps.in_output(each.output).keys() & FORBIDDEN_GAPS:
+            return f"it has {' and '.join(sorted(kinds))}; see {os.path.relpath(each.log)}"
+    if result != result_file(step) or uncommitted(step):
+        return "its files have changed meanwhile"
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    result.write_text(json.dumps({"commit": git("rev-parse", "--short", "HEAD").strip(), "seconds": seconds,
+                                  "builds": builds}, indent=1), encoding="utf-8")
+    return ""
 
 
-def nfs(step: Step) -> None:
-    """Linux's own NFS client works through takeovers of an export"""
-    step.call("./x", "endurance", "--nfs")
+def replay_findings(replays: list[Check], run: runner.Runner) -> None:
+    try:
+        run.build(replays)
+        list(run.run(replays, math.inf))
+    except runner.BuildFailed as failure:
+        say(f"the findings cannot run: {failure}")
 
 
-def arm64(step: Step) -> None:
-    """the packages for arm64, and under qemu its unit tests, the recorded data, and a cluster with x86 members"""
-    step.call("./x", "package", "--arch", "arm64")
-    step.call("./x", "endurance", "--arm64")
-    step.call("./x", "endurance", "--arm64", "--only", "cluster", "--page-size", "65536")
+def report(steps: tuple[Step, ...]) -> None:
+    results = {step.name: json.loads(result_file(step).read_bytes()) for step in steps if has_passed(step)}
+    for step in steps:
+        if result := results.get(step.name):
+            say(f"{step.name:8} passed in {duration(result['seconds'])} of {step.minutes:g} min, at {result['commit']}")
+            for title, seconds in result["builds"].items():
+                say(f"{'':8}   after {duration(seconds)} for {title}")
+        else:
+            say(f"{step.name:8} has not passed")
+    say(f"{len(results)} of {len(steps)} steps have passed, in "
+        f"{duration(sum(result['seconds'] for result in results.values()))} without their builds")
 
 
-def mutations(step: Step) -> None:
-    """a test finds each planted bug"""
-    step.call("./x", "mutations", "--finds=1", f"--resume={step.progress}")
-
-
-def sanitizers(step: Step) -> None:
-    """unit tests and simulators with AddressSanitizer and UndefinedBehaviorSanitizer"""
-    step.call("./x", "test", "asan")
-
-
-def races(step: Step) -> None:
-    """the integration tests on members with several loops and ThreadSanitizer"""
-    step.call("./x", "races")
-
-
-def fuzzers(step: Step) -> None:
-    """random input for each parser"""
-    step.call("./x", "fuzz", f"--resume={step.progress}")
-
-
-ACTIONS = (lint, tests, seeds, lives, upgrade, hosts, nfs, arm64, mutations, sanitizers, races, fuzzers)
-
-
-def new_node() -> str:
-    """A Node with node:sqlite, which Debian 12 lacks. It stays out of PATH, because better-sqlite3 is compiled for the
-    Node there."""
-    ours = str(NODE_FOLDER / "bin/node")
-    for name in (os.environ.get("CAIRN_NEW_NODE", "node"), ours):
-        node = shutil.which(name)
-        if node and subprocess.run([node, "-e", "require('node:sqlite')"], capture_output=True).returncode == 0:
-            return node
-    command = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(NODE_FOLDER), "--override-channels",
-               "--channel", "conda-forge", "nodejs>=22.13,<23"]
-    if not shutil.which("micromamba") or subprocess.run(command).returncode != 0:
-        sys.exit("the steps tests and races need Node 22.13 or later, and micromamba is missing or has failed. "
-                 "Install micromamba, or set CAIRN_NEW_NODE to the path of such a Node")
-    return ours
-
-
-def committed_tree() -> str:
-    """The id of the tree in the checkout. A result would prove nothing about files that no commit has."""
-    if changes := subprocess.check_output(["git", "status", "--short"], cwd=ROOT, text=True):
-        sys.exit(f"./x release proves a commit. Commit or remove these changes first:\n{changes.rstrip()}")
-    return subprocess.check_output(["git", "rev-parse", "--short=12", "HEAD^{tree}"], cwd=ROOT, text=True).strip()
-
-
-def prove(steps: list[Step], names: list[str], tree: str) -> bool:
-    """Runs the named steps, or else those that have not passed. One night should show all failures, so it goes on."""
-    chosen = [step for step in steps if (step.name in names if names else not step.mark.exists())]
-    if any(step.action in (tests, races) for step in chosen):
-        os.environ["CAIRN_NEW_NODE"] = new_node()
+def prove(steps: tuple[Step, ...], names: list[str], replays: list[Check], run: runner.Runner) -> bool:
+    """Runs the named steps, or else those that have not passed. One run should show all failures, so it goes on."""
+    chosen = [step for step in steps if (step.name in names if names else not has_passed(step))]
+    if changes := sorted({line for step in chosen for line in uncommitted(step).splitlines()}):
+        sys.exit("\n".join(["./x release proves a commit. Commit or remove these changes first:", *changes]))
+    replay_findings(replays, run)
     for step in chosen:
+        if run.children.interrupted:
+            break
+        say(f"step {step.name}: {step.what}; {step.minutes:g} min")
         try:
-            counts = step.run()
-        except StepFailed as failure:
-            print(f"{step.name}: FAILED: {failure}", flush=True)
-            continue
-        if committed_tree() != tree:
-            sys.exit(f"the checkout has changed during the step {step.name}: start again")
-        step.mark.touch()
-        print(f"{step.name}: passed" + (f", with {counts}" if counts else ""), flush=True)
-    left = [step.name for step in steps if not step.mark.exists()]
-    rest = f"; still to pass: {' '.join(left)}" if left else ""
-    print(f"{len(steps) - len(left)} of {len(steps)} steps have passed{rest}")
-    return all(step.mark.exists() for step in chosen)
+            failure = run_step(step, run)
+        except runner.BuildFailed as error:
+            failure = str(error)
+        say(f"step {step.name}: " + (f"FAILED: {failure}" if failure else "passed"))
+    report(steps)
+    blocked = runner.report_findings()
+    return not (blocked or run.children.interrupted) and all(map(has_passed, chosen if names else steps))
 
 
 def main() -> int:
-    known = {action.__name__: action.__doc__ for action in ACTIONS}
     parser = argparse.ArgumentParser(
         prog="./x release", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog="steps:\n" + "\n".join(f"  {name:12}{what}" for name, what in known.items()))
+        epilog="steps, with their minutes:\n" + "\n".join(f"  {s.name:8}{s.minutes:3}  {s.what}" for s in STEPS))
     parser.add_argument("steps", nargs="*", metavar="STEP", help="run only these, even if they have passed")
     names = parser.parse_args().steps
+    known = [step.name for step in STEPS]
     if unknown := [name for name in names if name not in known]:
         parser.error(f"there is no step {unknown[0]}; choose from {', '.join(known)}")
-    if not names and os.geteuid() != 0:
-        sys.exit("./x release needs root, because the tests of mounts, disks and packages would be skipped otherwise")
-    tree = committed_tree()
-    return 0 if prove([Step(action, ROOT / "build/proof" / tree) for action in ACTIONS], names, tree) else 1
+    if os.geteuid() != 0 and not (names and set(names) <= {"seeds", "fuzzers", "package"}):
+        sys.exit("./x release needs root for mounts and namespaces. Only seeds, fuzzers and package run without it")
+    with runner.take_checkout(), Children() as children:
+        return 0 if prove(STEPS, names, runner.replays(checks.all_checks(60)), runner.Runner(children)) else 1
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.exit("interrupted; the same command resumes with this step")
+    sys.exit(main())

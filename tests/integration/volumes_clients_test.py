@@ -171,7 +171,7 @@ class Programs(OnVolume):
         self.assertEqual(shell(self.link, "select * from t"), "7")
 
     def test_node_sqlite(self):
-        node = os.environ.get("CAIRN_NEW_NODE", "node")  # from ./x release
+        node = os.environ.get("CAIRN_NEW_NODE", "node")  # Debian 12's is too old
         if tuple(map(int, run(node, "-p", "process.versions.node").split("."))) < (22, 13):
             self.skipTest("node:sqlite needs Node 22.13")
         run(node, "-r", LIBRARY.with_name("cairn-sqlite.cjs"), "--input-type=module", "-e",

@@ -113,7 +113,7 @@ class Campaign:
     def plans(self):
         options = self.options
         if options.replay:
-            yield plans.Plan.from_json(options.replay.read_text())
+            yield from itertools.repeat(plans.Plan.from_json(options.replay.read_text()))
             return
         steps = {name: step for name, step in STEPS.items() if name in (options.only or STEPS) or not step.weight}
         for seed in itertools.count(options.seed):
@@ -127,7 +127,7 @@ class Campaign:
 
         def next_plan():
             with self.lock:
-                return next(waiting, None)
+                return None if self.options.stop and self.counts["failed"] else next(waiting, None)
 
         def work(_):
             for plan in iter(next_plan, None):
@@ -177,12 +177,13 @@ def parse_options():
         help="the cairn to test, with libcairn-sqlite.so beside it")
     add("--previous", "--upgrade-from", type=path, metavar="BINARY",
         help="each life begins on this release, and upgrades one machine at a time")
-    add("--replay", type=path, metavar="PLAN", help="play the plan.json of an earlier life")
+    add("--replay", type=path, metavar="PLAN", help="play the plan.json of an earlier life; with --minutes, repeatedly")
     add("--shorten", type=int, default=6, metavar="N", help="try up to N shorter lives after a failure; default: 6")
     add("--folder", type=path, default=ROOT / "build/lives", help="for plans and logs; default: build/lives")
     add("--strict", action="store_true",
         help="also fail if an error was put down to a starved machine or, without --only, a kind of step never ran; "
              "the search for such a step may add half of --minutes")
+    add("--stop", action="store_true", help="begin no more lives once one has failed")
     add("--keep", action="store_true", help="also keep the logs of lives that pass")
     options = parser.parse_args()
     if unknown := set(options.only) - set(STEPS):
