@@ -182,7 +182,7 @@ def lives(seconds: float, upgrade: bool) -> Check:
     return Lives("lives/upgrade" if upgrade else "lives/new", words, max(seconds, LIFE_S),
                  (*PROGRAMS, PREVIOUS) if upgrade else PROGRAMS,
                  ("tests/lives/", "src/cluster/", "src/program/", "src/services/backup/"),
-                 alone=True, needs_root=True, summary=r"\d+ lives passed.*")
+                 alone=True, needs_root=True, summary=r"\d+ lives passed, \d+ failed")
 
 
 def fuzzers(seconds: float) -> list[Check]:
