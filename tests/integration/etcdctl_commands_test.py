@@ -447,35 +447,6 @@ class Secure(Keys, Watching, Leases, Maintenance):
         self.assertIn("Leadership transferred", self.ctl("move-leader", f"{follower:x}"))
 
 
-class Quota(unittest.TestCase):
-    def test_no_space_and_back(self):
-        value = "x" * (512 << 10)
-        with Cluster(extra=["--quota-backend-bytes=16777216"]) as cluster:
-            def put(key):
-                return cluster.etcdctl_until_it_passes("put", key, text_in=value)
-            refused = next((r for r in (put(f"big/{n}") for n in range(200)) if r.returncode != 0), None)
-            self.assertIsNotNone(refused, "100 MiB were taken with a quota of 16")
-            self.assertIn("etcdserver: mvcc: database space exceeded", refused.stderr)
-            wait_for(lambda: "alarm:NOSPACE" in cluster.etcdctl("alarm", "list"), "the alarm is raised")
-            for member in cluster.members:
-                again = cluster.etcdctl_until_it_passes("put", "small", "x", on=member)
-                self.assertIn("etcdserver: mvcc: database space exceeded", again.stderr)
-                self.assertEqual(len(cluster.get("big/0", on=member)), len(value))
-                grant = cluster.etcdctl_until_it_passes("lease", "grant", "600", on=member)
-                self.assertIn("etcdserver: mvcc: database space exceeded", grant.stderr)
-                status, body = member.get("/health")
-                self.assertEqual((status, json.loads(body)["health"]), (503, "false"))
-            # How to recover: delete, compact, defragment, disarm.
-            revision = json.loads(cluster.etcdctl("del", "--prefix", "big/", "-w", "json"))["header"]["revision"]
-            cluster.etcdctl("compaction", "--physical", str(revision))
-            cluster.etcdctl("defrag")
-            self.assertIn("alarm:NOSPACE", cluster.etcdctl("alarm", "disarm"))
-            self.assertEqual(cluster.etcdctl("alarm", "list"), "")
-            for member in cluster.members:
-                wait_for(lambda m=member: cluster.etcdctl("put", "small", "x", on=m, check=False).returncode == 0,
-                         f"{member.name} takes writes again")
-
-
 class Surviving(unittest.TestCase):
     def test_a_watch_misses_nothing_when_its_member_and_the_leader_die(self):
         with Cluster() as cluster:

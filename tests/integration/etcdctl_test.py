@@ -25,25 +25,6 @@ class Etcdctl(unittest.TestCase):
             for reader in self.cluster.members:
                 self.assertEqual(self.cluster.get(key, on=reader), "here", f"{writer.name} -> {reader.name}")
 
-    def test_prefix_order_limit_count(self):
-        for number in range(5):
-            self.cluster.put(f"p/{number}", f"v{number}")
-        self.assertEqual(self.cluster.get_prefix("p/"), {f"p/{n}": f"v{n}" for n in range(5)})
-        keys = self.cluster.etcdctl("get", "--prefix", "--keys-only", "--order=DESCEND", "--limit=2", "p/").split()
-        self.assertEqual(keys, ["p/4", "p/3"])
-        answer = json.loads(self.cluster.etcdctl("get", "--prefix", "--limit=2", "-w", "json", "p/"))
-        self.assertEqual((len(answer["kvs"]), answer["count"], answer["more"]), (2, 5, True))
-        ranged = self.cluster.etcdctl("get", "--keys-only", "p/1", "p/3").split()
-        self.assertEqual(ranged, ["p/1", "p/2"])
-
-    def test_delete(self):
-        for number in range(3):
-            self.cluster.put(f"d/{number}", "x")
-        self.assertEqual(self.cluster.etcdctl("del", "d/0", on=self.cluster.members[1]).strip(), "1")
-        self.assertEqual(self.cluster.etcdctl("del", "d/0").strip(), "0")
-        self.assertEqual(self.cluster.etcdctl("del", "--prefix", "d/").strip(), "2")
-        self.assertEqual(self.cluster.get_prefix("d/"), {})
-
     def test_compare_and_swap_on_every_member(self):
         self.cluster.put("cas", "0")
         for step, member in enumerate(self.cluster.members):
@@ -61,10 +42,6 @@ class Etcdctl(unittest.TestCase):
         kv = json.loads(self.cluster.etcdctl("get", "r", "-w", "json"))["kvs"][0]
         self.assertEqual((kv["create_revision"], kv["mod_revision"], kv["version"]), (first, second, 2))
         self.assertEqual(self.cluster.get("r", f"--rev={first}"), "1")
-
-    def test_previous_value(self):
-        self.cluster.put("prev", "old")
-        self.assertIn("old", self.cluster.etcdctl("put", "--prev-kv", "prev", "new"))
 
     def test_serializable_read(self):
         self.cluster.put("s", "v")

@@ -44,9 +44,12 @@ class Quota(unittest.TestCase):
                 for member in cluster.members:
                     refused = cluster.etcdctl_until_it_passes("put", "small", "v", on=member)
                     self.assertIn(FULL, refused.stderr, member.name)
+                    self.assertIn(FULL, cluster.etcdctl_until_it_passes("lease", "grant", "600", on=member).stderr)
+                    self.assertEqual(len(cluster.get(f"{turn}/0", on=member)), len(VALUE))
                     wait_for(lambda m=member: self.health(m) == "ALARM NOSPACE", f"{member.name} says so",
                              explain=cluster.logs)
-                    self.assertEqual(member.status("/health"), 503)
+                    status, body = member.get("/health")
+                    self.assertEqual((status, json.loads(body)["health"]), (503, "false"))
                     for path in ("/health?exclude=NOSPACE", "/readyz"):
                         wait_for(lambda m=member, p=path: m.status(p) == 200, f"{member.name} serves {path}",
                                  explain=cluster.logs)
