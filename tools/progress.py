@@ -17,11 +17,10 @@ import sys
 from collections.abc import Iterable
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# Costs are seconds on a Xeon of 2 GHz, but only their proportions matter once some units are compiled.
+# Costs are roughly seconds, but only their proportions matter once some units are compiled.
 HEADERS_COST = 4.0
 COST_OF_KB = 0.2
 COST_OF_PROTO_KB = 1.0
-SHARE_BY_OPTIMIZATION = {"-O1": 0.75, "-Og": 0.5}
 # A unit that took less came from ccache, and says nothing about the machine.
 LEAST_COMPILE_S = 1.5
 LEAST_SAMPLES = 4
@@ -29,16 +28,17 @@ LEAST_SAMPLES = 4
 STEP = "[step] "
 
 
-def cost_of(source: pathlib.Path, command: str) -> float:
+def cost_of(source: pathlib.Path) -> float:
     if source.name.endswith(".pb.cc"):  # it may not be generated yet
         proto = ROOT / "proto" / source.parent.name / source.name.replace(".pb.cc", ".proto")
         own = COST_OF_PROTO_KB * size_kb([proto])
     elif source.name.endswith(".joined.cc"):  # cmake/compile_time.cmake
         own = COST_OF_KB * size_kb(ROOT / path for path in re.findall(r'"(.+)"', source.read_text(encoding="utf-8")))
+    elif source.resolve().is_relative_to(ROOT / "build"):  # embedded files, which are large but no code
+        own = 0.0
     else:
         own = COST_OF_KB * size_kb([source])
-    optimization = ["", *re.findall(r" (-O\w)\b", command)][-1]
-    return (HEADERS_COST + own) * SHARE_BY_OPTIMIZATION.get(optimization, 1.0)
+    return HEADERS_COST + own
 
 
 def size_kb(files: Iterable[pathlib.Path]) -> float:
@@ -51,7 +51,7 @@ class Folder:
     def __init__(self, path: pathlib.Path) -> None:
         self.path = path.resolve()
         commands = json.loads((self.path / "compile_commands.json").read_text(encoding="utf-8"))
-        self.costs = {output: cost_of(pathlib.Path(each["file"]), each["command"])
+        self.costs = {output: cost_of(pathlib.Path(each["file"]))
                       for each in commands for output in re.findall(r" -o (\S+)", each["command"])}
 
     def ninja(self, *arguments: str) -> "subprocess.Popen[str]":
@@ -102,7 +102,8 @@ def build(folder: Folder, targets: list[str], jobs: int) -> int:
         for line in ninja.stdout or ():
             if line.startswith(STEP):
                 due.discard(line.split()[-1])
-                line = f"{progress(folder, due, total, jobs)} {line.removeprefix(STEP)}"
+                without_folders = re.sub(r"\S*/", "", line.removeprefix(STEP))
+                line = f"{progress(folder, due, total, jobs)} {without_folders}"
                 if erase:
                     line = erase + line.rstrip()[:shutil.get_terminal_size().columns - 1]
             elif unfinished_line:

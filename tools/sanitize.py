@@ -23,8 +23,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 JOBS = len(os.sched_getaffinity(0))
 # A build must leave this much time for its test.
 TEST_S = 30
-# As of progress.Folder.pace, until this folder has compiled enough to tell.
-USUAL_PACE = 1.0
+# That of a slow machine. It stands in for Folder.pace, until the folder has compiled enough to tell.
+USUAL_PACE = 1.5
 
 
 def built_in(source: str) -> pathlib.PurePath:

@@ -1,7 +1,8 @@
 # The part of ./x that runs tests, alone or as continuous integration.
 
-# `./x ci` always runs these with sanitizers. They compile quickly, and every member runs their code.
-ALWAYS_SANITIZED="base_test env_test raft_test transport_test wal_test"
+# `./x ci` always runs these with sanitizers. They share most of their small build, and their code parses bytes
+# from peers and disks, and keeps buffers alive across callbacks.
+ALWAYS_SANITIZED="base_test env_test transport_test wal_test"
 # At its end it spends this many minutes on more of them, for the changed folders.
 SANITIZER_MINUTES=5
 # But it stops them when the whole run is this many minutes old, because a run must end within 90.
