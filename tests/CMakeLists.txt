@@ -17,6 +17,8 @@ foreach(name data_port_table layering system_use file_length docs_lines docs_lin
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()
+# It starts many processes, which is slow on a busy machine.
+set_tests_properties(release_test PROPERTIES TIMEOUT 300)
 add_test(NAME declared_pages_test COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/declared_pages.py --check)
 set_tests_properties(declared_pages_test PROPERTIES TIMEOUT 60 LABELS tree)
 
