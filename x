@@ -84,9 +84,9 @@ END
 # Each row has a name, the targets to build (- for none), the program to start, and the packages to install.
 COMMANDS="
 engines  cairn        tests/integration/s3_engines.py       etcd-client openssl
-hunt     -            tools/hunt.py                         git python3
+hunt     -            tools/hunt.py                         git python3 wget
 model    cairn-model  build/release/tests/model/cairn-model
-release  -            tools/release.py                      git python3
+release  -            tools/release.py                      git python3 wget
 sim      cairn-sim    build/release/sim/cairn-sim
 soak     files-soak   build/release/tests/soak/files-soak
 witness  cairn        tests/integration/witness_faults.py   etcd-client openssl"
@@ -216,7 +216,7 @@ cmd_lives() {
 on_real_hosts() {
   script=tests/hosts/$1.py
   shift
-  packages "$CLIENT_PACKAGES" iproute2
+  packages "$CLIENT_PACKAGES" iproute2 wget # debootstrap needs wget
   case "$*" in *--help* | *--package*) exec python3 -B "$script" "$@" ;; esac
   ./x package
   previous=$(python3 -B tools/previous_release.py --packages)

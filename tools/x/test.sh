@@ -36,8 +36,12 @@ run_ctest() {
   python3 -B tools/gaps.py "$folder" && return $tested
 }
 
-# What these integration tests need beside the binary that ships.
-test_packages() { sed -n 's/^needs\.[a-z]*("\([^"]*\)".*/\1/p' "$@"; }
+# What these integration tests, and those that they import, need beside the binary that ships.
+test_packages() {
+  # shellcheck disable=SC2046
+  sed -n 's/^needs\.[a-z]*("\([^"]*\)".*/\1/p' "$@" \
+    $(sed -En 's,^(from|import) ([a-z0-9_]+_test)\b.*,tests/integration/\2.py,p' "$@")
+}
 
 # Installs what these integration tests need.
 prepare_scripts() {
