@@ -183,7 +183,7 @@ cmd_races() {
     export TSAN_OPTIONS="log_path=\"$1/$name\" atexit_sleep_ms=0 history_size=4"
     echo "$3" >"$2/$name"
     /usr/bin/python3 -B "$3" >>"$2/$name" 2>&1 || printf " %s" "$3" >>"$2/failed"
-    cat "$2/$name"' sh "$reports" $logs
+    cat "$2/$name" "$1/$name".* 2>/dev/null || true' sh "$reports" $logs
   failed=$(cat $logs/failed 2>/dev/null || true)
   [ -z "$(ls "$reports")" ] || die "ThreadSanitizer has reports in $reports${failed:+; these have failed:$failed}"
   [ -z "$failed" ] || die "no race was seen, but these have failed:$failed"
