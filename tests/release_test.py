@@ -108,6 +108,7 @@ class Release(Checkout):
         everything = self.ran()
         for paths, repeated in ((["docs/README.md", "README.md", "CHANGELOG.md"], ["package"]), (["sim/a.cc"], ["seeds"]),
                                 (["src/a_test.cc", "tests/hunt/mutation_seeds.txt", "bench/a.py"], []),
+                                (["tests/compatibility/a/data"], ["races"]),
                                 (["tests/lives/a.py"], ["lives", "upgrade"]), (["src/a.cc"], everything)):
             self.commit(*paths)
             self.assertTrue(self.prove(*steps))
