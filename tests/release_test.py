@@ -183,6 +183,11 @@ class Hunt(Checkout):
         self.assertEqual(self.ran(), ["k/a"])
         self.assert_said("not reached: 1 of 1 slow: a\n1 checks passed, 0 failed")
 
+    def test_what_this_machine_cannot_run_is_left_out_and_is_no_finding(self):
+        self.assertTrue(self.hunt(checks.needing("a tool", False, check("k/a", "false")), check("k/b")))
+        self.assertEqual((self.ran(), findings.read()), (["k/b"], []))
+        self.assert_said("k/a needs a tool(.|\n)*not reached: 1 of 2 k: a")
+
     def test_builds_do_not_count(self):
         def now():
             return HOUR * pathlib.Path("ran").read_text().count("build")

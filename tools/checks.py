@@ -5,8 +5,10 @@ import dataclasses
 import functools
 import json
 import pathlib
+import platform
 import random
 import re
+import shutil
 import sys
 from collections.abc import Iterable
 from typing import ClassVar, NamedTuple
@@ -44,6 +46,7 @@ class Check:
     near: tuple[str, ...] = ()  # the beginnings of the paths that it tests best
     alone: bool = False  # it needs all cores, or a build folder for itself; the others need one core
     needs_root: bool = False
+    lacks: str = ""  # what it needs and this machine does not have; its failure here would be no finding
     summary: str = ""  # a pattern; the report shows its first match in the output
     case: str | None = None  # that of the finding which it replays
 
@@ -232,9 +235,15 @@ def on_hosts(name: str, run: str, minutes: float) -> Check:
                      "packaging/", "tests/hosts/")
 
 
+def needing(what: str, is_there: bool, check: Check) -> Check:
+    return check if is_there else dataclasses.replace(check, lacks=what)
+
+
 def arm64() -> list[Check]:
     def run(name: str, minutes: float, builds: tuple[Command, ...], *options: str) -> Check:
-        return endurance(f"arm64/{name}", ("--arm64", "--only", *options), minutes, builds, "src/env/", "cmake/arm64")
+        check = endurance(f"arm64/{name}", ("--arm64", "--only", *options), minutes, builds, "src/env/", "cmake/arm64")
+        return needing("Linux 6.7 on x86", linux >= [6, 7] and platform.machine() == "x86_64", check)
+    linux = [int(number) for number in re.findall(r"\d+", platform.release())[:2]]
     members = PROGRAMS + build("arm64", "cairn-portable")
     return [run("units", 120, build("arm64", *unit_tests()), "units"), run("data", 20, members, "data"),
             run("cluster", 15, members, "cluster"), run("large_pages", 15, members, "cluster", "--page-size=65536"),
@@ -247,4 +256,4 @@ def all_checks(turn_s: float) -> list[Check]:
     return [*seeds(turn_s), *probes(), lives(LIFE_S + turn_s, upgrade=False), lives(LIFE_S + turn_s, upgrade=True),
             *fuzzers(turn_s), *planted_bugs(), *sanitizers(), races("all", "", 90), *arm64(),
             endurance("nfs/takeovers", ["--nfs"], 30, PROGRAMS, "packaging/export/", "src/services/mount/"),
-            on_hosts("containers/all", "--containers", 30)]
+            needing("micromamba", bool(shutil.which("micromamba")), on_hosts("containers/all", "--containers", 30))]

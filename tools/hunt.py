@@ -152,7 +152,10 @@ def hunt(wanted: list[Check], replays: list[Check], seconds: float, run: runner.
     if os.geteuid() != 0 and (kinds := sorted({check.kind for check in queue if check.needs_root})):
         say(f"these need root, and are left out: {' '.join(kinds)}")
         queue = [check for check in queue if not check.needs_root]
-    state.spend(queue, seconds)
+    for check in queue:
+        if check.lacks:
+            say(f"{check.name} needs {check.lacks}, and is left out")
+    state.spend([check for check in queue if not check.lacks], seconds)
     return state.report(wanted)
 
 
