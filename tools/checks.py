@@ -215,6 +215,7 @@ def sanitizers() -> list[Check]:
         words = ("ctest", "--test-dir", "build/asan", "--output-on-failure", "--no-tests=error", "-R", f"^{name}$")
         return Check(f"sanitizers/{name}", words, 60, build("asan", program), paths)
     return [*(test(name, name, (folder,)) for name, folder in unit_tests().items()),
+            test("http_loops_test", "http_test", ("src/net/http/",)),
             *(test(f"sim_{each.name}_seeds", "cairn-sim", each.near) for each in settings())]
 
 
