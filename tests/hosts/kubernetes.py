@@ -75,7 +75,7 @@ class Scenarios:
         release.remove()
 
     def upgrade(self):
-        """From 0.4.0: first the chart with all values unchanged, and then the image."""
+        """From the previous release: first the chart with all values unchanged, and then the image."""
         release = self.release(Release, "old")
         release.install(self.previous / "chart", image=OLD)
         release.wait_healthy()
@@ -250,7 +250,7 @@ def main():
     names = ("compose", *Scenarios.NAMES)
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--package", type=pathlib.Path, required=True, help="a folder that `./x package` has filled")
-    parser.add_argument("--previous", type=pathlib.Path, help="the same of 0.4.0, with its chart, for the upgrade")
+    parser.add_argument("--previous", type=pathlib.Path, help="the same of the previous release, with its chart")
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"default: all of {', '.join(names)}")
     groups = {"compose": ["compose"], "chart": Scenarios.NAMES, "tls": Scenarios.NAMES}
     parser.add_argument("--only", choices=groups, help="all scenarios of the compose file, or of the chart")
