@@ -106,9 +106,9 @@ class Release(Checkout):
         steps = [step(real.name, reads=real.reads) for real in release.STEPS]
         self.prove(*steps)
         everything = self.ran()
-        for paths, repeated in ((["docs/README.md", "README.md", "CHANGELOG.md"], ["package"]), (["sim/a.cc"], ["seeds"]),
+        for paths, repeated in ((["docs/README.md", "README.md", "CHANGELOG.md"], ["package"]),
                                 (["src/a_test.cc", "tests/hunt/mutation_seeds.txt", "bench/a.py"], []),
-                                (["tests/compatibility/a/data"], ["races"]),
+                                (["sim/a.cc"], ["seeds"]), (["tests/compatibility/a/data"], ["races"]),
                                 (["tests/lives/a.py"], ["lives", "upgrade"]), (["src/a.cc"], everything)):
             self.commit(*paths)
             self.assertTrue(self.prove(*steps))
