@@ -23,8 +23,6 @@ class PairClient final : private env::StreamHandler {
   // It adds to `tries` and `counts`.
   PairClient(env::sim::Process& process, Options options, std::vector<Try>& tries, Counts& counts);
 
-  // Its further tries wait this long for an answer.
-  void SetTimeout(env::Duration timeout) { options_.timeout = timeout; }
   // From now on, it only asks for the list, until it has it.
   void AskForList() { lists_ = true; }
   const std::optional<std::string>& list() const { return list_; }
@@ -39,7 +37,7 @@ class PairClient final : private env::StreamHandler {
   void Finish();
 
   env::sim::Process& process_;
-  Options options_;
+  const Options options_;
   std::vector<Try>& tries_;
   Counts& counts_;
   bool lists_ = false;

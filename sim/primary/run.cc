@@ -44,9 +44,6 @@ class PairRun final : public Simulation {
 
   void AfterFaults() override {
     copies_.Heal();
-    // A copy may run a request whose client has left. With a run's tiny limits, clients that give up
-    // after half a second and ask again at once can keep the primary busy with only such requests.
-    for (const auto& client : clients_) client->SetTimeout(env::seconds(4));
     const size_t enough = counts_["answers"] + 20;
     if (!Must("clients get no answers", [&] { return counts_["answers"] >= enough; })) return;
     for (const auto& client : clients_) client->AskForList();

@@ -123,14 +123,16 @@ GrpcClient::Call* GrpcClient::Find(ClientCallId id) {
   return call.live && call.generation == id.value >> 32 ? &call : nullptr;
 }
 
-void GrpcClient::Unary(ClientMethod method, std::string_view message, UnaryReceiver* receiver,
-                       uint64_t tag, env::Duration timeout) {
+ClientCallId GrpcClient::Unary(ClientMethod method, std::string_view message,
+                               UnaryReceiver* receiver, uint64_t tag, env::Duration timeout) {
   const uint32_t index = NewCall(method, timeout);
   Call& call = calls_[index];
   call.unary = receiver;
   call.tag = tag;
   call.ended = true;
+  const ClientCallId id = IdOf(index);
   LaunchOrWait(index, message);
+  return id;
 }
 
 ClientCallId GrpcClient::OpenStream(ClientMethod method, StreamReceiver* receiver) {

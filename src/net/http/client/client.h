@@ -45,7 +45,7 @@ struct ClientMethod {
   uint32_t index = 0;
 };
 
-// A streaming call. 0 means no call. A client never reuses a value.
+// A call in progress. 0 means no call. A client never reuses a value.
 struct ClientCallId {
   uint64_t value = 0;
   friend bool operator==(const ClientCallId&, const ClientCallId&) = default;
@@ -83,8 +83,8 @@ class GrpcClient final : private env::StreamHandler, private h2::FrameReader::Li
 
   // Copies `message`. `receiver` must outlive the call or the client. A timeout is also sent to the
   // server. After it, the call ends with kDeadlineExceeded even if the server does not answer.
-  void Unary(ClientMethod method, std::string_view message, UnaryReceiver* receiver, uint64_t tag,
-             env::Duration timeout = env::Duration(0));
+  ClientCallId Unary(ClientMethod method, std::string_view message, UnaryReceiver* receiver,
+                     uint64_t tag, env::Duration timeout = env::Duration(0));
 
   ClientCallId OpenStream(ClientMethod method, StreamReceiver* receiver);
   // Returns how many bytes of the call are unsent because of flow control. It never refuses a

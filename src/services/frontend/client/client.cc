@@ -68,7 +68,8 @@ class Client::Channel final : private http::UnaryReceiver {
       calls_.erase(call);
     };
     if (!request.streaming) {
-      return grpc_.Unary(MethodOf(request.path), request.message, &*call, 0, Timeout());
+      grpc_.Unary(MethodOf(request.path), request.message, &*call, 0, Timeout());
+      return;
     }
     call->stream = grpc_.OpenStream(MethodOf(request.path), &*call);
     grpc_.Send(call->stream, request.message);

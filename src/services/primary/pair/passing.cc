@@ -9,6 +9,7 @@ namespace cairn::primary {
 namespace {
 
 constexpr env::Duration kBetweenProbes = env::milliseconds(50);
+constexpr env::Duration kBetweenCancels = env::milliseconds(50);
 
 }  // namespace
 
@@ -23,18 +24,34 @@ void Passer::Serve() {
     return;
   }
   while (RequestPtr request = requests_.Take()) {
-    client_->Unary(pass_,
-                   codec::Encode(Passed{options_.name, holder_.revision, request->key,
-                                        request->input, request->login}),
-                   this, ++last_tag_, options_.lease_time + options_.answer_timeout);
-    sent_.emplace(last_tag_, std::move(request));
+    const std::string passed = codec::Encode(
+        Passed{options_.name, holder_.revision, request->key, request->input, request->login});
+    const http::ClientCallId call = client_->Unary(pass_, passed, this, ++last_tag_,
+                                                   options_.lease_time + options_.answer_timeout);
+    sent_.emplace(last_tag_, Sent{std::move(request), call});
   }
+  CancelAbandonedLater();
+}
+
+// The requests wait at the primary, which cannot see the connections of their clients.
+void Passer::CancelAbandonedLater() {
+  if (sent_.empty() || cancel_timer_.waiting()) return;
+  cancel_timer_.After(kBetweenCancels, [this] {
+    for (auto next = sent_.begin(); next != sent_.end();) {
+      const auto place = next++;
+      if (!requests_.IsAbandoned(*place->second.request)) continue;
+      const Sent sent = std::move(sent_.extract(place).mapped());
+      client_->Cancel(sent.call);
+      requests_.Return(sent.request, /*in_doubt=*/true);
+    }
+    CancelAbandonedLater();
+  });
 }
 
 void Passer::Abandon() {
   client_.reset();
-  for (const auto& [tag, request] : std::exchange(sent_, {}))
-    requests_.Return(request, /*in_doubt=*/true);
+  for (const auto& [tag, sent] : std::exchange(sent_, {}))
+    requests_.Return(sent.request, /*in_doubt=*/true);
 }
 
 void Passer::Probe() {
@@ -70,7 +87,7 @@ void Passer::OnReply(uint64_t tag, const Status& status, std::string_view messag
     confirmed_ = true;
     return Serve();
   }
-  const RequestPtr request = std::move(sent_.extract(tag).mapped());
+  const RequestPtr request = std::move(sent_.extract(tag).mapped().request);
   if (outcome != Outcome::kUnknown && outcome != Outcome::kNotPrimary)
     return requests_.Finish(*request, *std::move(reply));
   confirmed_ = false;

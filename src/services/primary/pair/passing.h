@@ -33,6 +33,12 @@ class Passer final : private http::UnaryReceiver {
   void Abandon();
 
  private:
+  struct Sent {
+    RequestPtr request;
+    http::ClientCallId call;
+  };
+
+  void CancelAbandonedLater();
   void Probe();
   void OnReply(uint64_t tag, const Status& status, std::string_view message) override;
   void ProbeLater(const std::string& why);
@@ -45,8 +51,9 @@ class Passer final : private http::UnaryReceiver {
   bool probing_ = false;  // a probe is on its way, or timer_ runs
   bool silent_ = false;   // a call has timed out, so the connection may be dead
   env::Timer timer_{env_.executor};
+  env::Timer cancel_timer_{env_.executor};
   uint64_t last_tag_ = 0;  // that of probes is 0
-  std::map<uint64_t, RequestPtr> sent_;
+  std::map<uint64_t, Sent> sent_;
   http::ClientMethod probe_;
   http::ClientMethod pass_;
   std::unique_ptr<http::GrpcClient> client_;

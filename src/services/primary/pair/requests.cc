@@ -3,11 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/probe.h"
+
 namespace cairn::primary {
 namespace {
 
 // Until then, a client that has closed its half is taken to wait for the answer.
 constexpr env::Duration kHalfCloseTimeout = env::seconds(1);
+// The same while other requests compete with its own.
+constexpr env::Duration kBusyHalfCloseTimeout = env::milliseconds(100);
+// After a client has given up, the newest requests go first for this long.
+constexpr env::Duration kOverloadTime = env::seconds(1);
 
 Reply UnknownOutcome(const Request& request) {
   return {Outcome::kUnknown,
@@ -46,14 +52,26 @@ void Requests::Add(Request request) {
   on_waiting_.Request();
 }
 
+bool Requests::IsAbandoned(Request& request) const {
+  const env::Time now = executor_.Now();
+  const bool busy = open_ > 1 || now < overloaded_until_;
+  return now - *request.came >= (busy ? kBusyHalfCloseTimeout : kHalfCloseTimeout) &&
+         request.client_may_have_left && request.client_may_have_left();
+}
+
 RequestPtr Requests::Take() {
   while (!waiting_.empty()) {
-    RequestPtr request = std::move(waiting_.front());
-    waiting_.pop_front();
+    // Old requests are still dropped under overload, which shows that it goes on.
+    Request& oldest = *waiting_.front();
+    const bool overtakes = executor_.Now() < overloaded_until_ && waiting_.size() > 1 &&
+                           oldest.done != nullptr && !IsAbandoned(oldest);
+    if (overtakes) PROBE("pair", "a request overtakes older ones");
+    RequestPtr request = std::move(overtakes ? waiting_.back() : waiting_.front());
+    overtakes ? waiting_.pop_back() : waiting_.pop_front();
     if (request->done == nullptr) continue;
     // It may have gone on at another copy, and this request would undo a newer one.
-    if (executor_.Now() - *request->came >= kHalfCloseTimeout && request->client_may_have_left &&
-        request->client_may_have_left()) {
+    if (IsAbandoned(*request)) {
+      overloaded_until_ = executor_.Now() + kOverloadTime;
       Finish(*request,
              {Outcome::kUnavailable, "the connection was closed while the request waited"});
       continue;

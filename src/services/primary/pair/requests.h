@@ -1,5 +1,8 @@
 // Requests: the requests that one copy has taken and not answered yet. They wait here until the
 // program or the way to the primary takes them. This class decides which of them may be tried again.
+//
+// The oldest request is taken first, unless clients give up while they wait. The oldest one's client
+// is then about to leave too, and no answer would come in time. So the newest goes first.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -44,6 +47,9 @@ class Requests {
   // Why requests wait at present. It is the answer to those whose time runs out.
   void SetObstacle(std::string text) { obstacle_ = std::move(text); }
 
+  // Whether its client is taken to have left. Such a request should not run.
+  bool IsAbandoned(Request& request) const;
+
   // Its `done` runs once, perhaps inside this call.
   void Add(Request request);
   // Null if none waits. Finish or Return must follow, but its time may run out first.
@@ -61,6 +67,7 @@ class Requests {
   std::deque<RequestPtr> waiting_;
   size_t open_ = 0;
   size_t open_bytes_ = 0;
+  env::Time overloaded_until_;
   std::string obstacle_;
   env::TurnTask on_waiting_;
   Lifetime lifetime_;

@@ -68,6 +68,37 @@ TEST_F(RequestsTest, OneThatHasWaitedDoesNotRunIfItsClientHasLeft) {
             (std::vector{Outcome::kAnswered, Outcome::kUnavailable, Outcome::kAnswered}));
 }
 
+// Half of the requests can be served. In the order of their arrival, each would just miss its client.
+TEST_F(RequestsTest, AnOverloadedCopyStillAnswersImpatientClients) {
+  const PairOptions roomy;
+  Requests requests(process_, roomy, [] {});
+  int in_time = 0;
+  env::Time newest_run;
+  for (int step = 0; step < 1000; ++step) {
+    const RequestPtr running = requests.Take();
+    for (int i = 0; i < 2; ++i) {
+      const env::Time came = world_.now();
+      const auto left = [this, came] { return world_.now() - came >= env::milliseconds(500); };
+      const auto done = [&, came, left, counts = step >= 500](const Reply& reply) {
+        if (reply.outcome != Outcome::kAnswered) return;
+        in_time += counts && !left() ? 1 : 0;
+        EXPECT_FALSE(left() && came < newest_run) << "it may undo a newer request";
+        newest_run = std::max(newest_run, came);
+      };
+      requests.Add({.done = done, .client_may_have_left = left});
+      world_.RunFor(env::milliseconds(5));
+    }
+    if (running != nullptr) requests.Finish(*running, {Outcome::kAnswered});
+  }
+  EXPECT_GT(in_time, 490);
+}
+
+TEST_F(RequestsTest, PatientClientsKeepTheirOrder) {
+  for (const char* key : {"first", "second"}) Add(key);
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(requests_.Take()->key, "first");
+}
+
 TEST(Objections, NoLinePassesForTwoOrForTheSaveLine) {
   using namespace std::string_view_literals;
   for (const auto line :
