@@ -65,12 +65,6 @@ bool HasAnyOf(const env::sim::Disk& disk, const std::set<std::pair<std::string, 
 
 }  // namespace
 
-void KeepLogDuringFetches(member::MemberOptions& member) {
-  if (member.replica.max_log_behind_bytes != 0) return;
-  member.replica.max_entries_behind = 0;
-  member.replica.max_log_behind_bytes = replica::Tuning().max_log_behind_bytes;
-}
-
 Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& violations)
     : world_(world), options_(options), link_faults_(options.link), violations_(violations) {
   std::vector<NodeId> ids;

@@ -224,9 +224,4 @@ class Cluster {
   size_t repairs_ = 0;
 };
 
-// For a workload's `adjust`. Some runs keep no log for a member that is behind, so that it often needs
-// a snapshot. But under load, it only catches up if the log stays while it fetches that snapshot.
-// This gives such a run a server's limit for that time. Members that lag still need snapshots.
-void KeepLogDuringFetches(member::MemberOptions& member);
-
 }  // namespace cairn::sim

@@ -42,8 +42,12 @@ class ShardedRun final : public Simulation {
       if (loops > 1)
         member.loops.count = std::array{loops, loops, loops - 1, size_t{1}}[(seed + i) % 4];
       member.replica.ticks_per_heartbeat = 2;  // the ticks of so many groups would be most turns
-      // Moves must end under load.
-      KeepLogDuringFetches(member);
+      // Such a run keeps no log for a member that is behind. But a move ends under load only if the
+      // log stays while its snapshot is fetched, and no server can switch that off.
+      if (member.replica.max_log_behind_bytes == 0) {
+        member.replica.max_entries_behind = 0;
+        member.replica.max_log_behind_bytes = replica::Tuning().max_log_behind_bytes;
+      }
       sharding::AddStoreKinds(member);
     };
     cluster_.SetExtension({adjust, std::bind_front(&ShardedRun::Serve, this)});

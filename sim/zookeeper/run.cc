@@ -17,11 +17,9 @@ class ZooKeeperRun final : public Simulation {
                              .seed_order = SeedOrder::kMembersFirst,
                              .counted = {"dying leaders"}}),
         settings_(settings) {
-    const auto adjust = [](size_t, member::MemberOptions& member) {
-      KeepLogDuringFetches(member);  // all copies must serve again while the clients work
-      zookeeper::AddStoreKind(member);
-    };
-    cluster_.SetExtension({adjust, std::bind_front(&ZooKeeperRun::Serve, this)});
+    cluster_.SetExtension(
+        {.adjust = [](size_t, member::MemberOptions& member) { zookeeper::AddStoreKind(member); },
+         .attach = std::bind_front(&ZooKeeperRun::Serve, this)});
   }
 
  private:
