@@ -27,8 +27,8 @@ std::vector<std::string> Seeds() {
 }
 
 const bool kAdded =
-    fuzz::AddTarget("shard_copies", {ReadAs<AskVersions, AskRequests, AskRest, AskSample, AskMiddle,
-                                            ReshardRequest, AskToKeep, AskToStop>,
+    fuzz::AddTarget("shard_copies", {ReadAs<AskVersions, AskRequests, AskToSlow, AskSample,
+                                            AskMiddle, ReshardRequest, AskToKeep, AskToStop>,
                                      Seeds});
 
 }  // namespace cairn::sharding::reshard::resharding_target

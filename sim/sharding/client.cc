@@ -163,8 +163,8 @@ std::optional<size_t> Client::gateway() const {
 void Client::Think(std::function<void()> next) {
   idle_ = crowd_.stopping;
   if (idle_) return;
-  env::Duration most = crowd_.slow ? env::seconds(2) : crowd_.options.think_time_max;
-  if (process_.world().now() < crowd_.hurry_until) most = milliseconds(2);
+  const bool hurries = process_.world().now() < crowd_.hurry_until;
+  const env::Duration most = hurries ? milliseconds(2) : crowd_.options.think_time_max;
   process_.Schedule(process_.Now() + env::sim::Upto(random_, most), std::move(next));
 }
 

@@ -31,7 +31,6 @@ struct Crowd {
   bool calm = false;  // no fault is left, so every call must get an answer
   bool may_compact = true;
   env::Time hurry_until = {};  // until then clients hardly think
-  bool slow = false;           // clients think for seconds
   bool stopping = false;
   env::Time last_snapshot = {};  // when a copy was last closed to take one
   // Whether a copy has stopped for a snapshot, and is not closed yet.

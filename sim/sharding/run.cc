@@ -311,28 +311,15 @@ class ShardedRun final : public Simulation {
       Check(history_, violations_);
   }
 
-  // Waits for `done` while shards may split or merge. The copier waits for a sync after each piece,
-  // so with tiny pieces it is hardly faster than the clients. If it still copies at the deadline,
-  // the run slows the clients down and waits once more.
-  bool MustCopy(const std::string& what, Condition done) {
-    if (settings_.piece_bytes >= 1000) return Must(what, done);
-    const env::Duration time = 3 * patience();
-    if (Until(time, done)) return true;
-    if (!violations_.empty() || Root() == nullptr || Root()->machine().replacements().empty())
-      return Stalls("liveness", what + ", and no copy runs");
-    cluster_.excuses().Skip("checks that a copy in tiny pieces ends under full load");
-    crowd_.slow = true;
-    const bool ended = Must(time, what + ", even with slow clients", done);
-    crowd_.slow = false;
-    return ended;
-  }
+  // Each piece of a split or a merge waits for a sync, so tiny pieces can take over a minute.
+  env::Duration copy_time() const { return (settings_.piece_bytes < 1000 ? 3 : 1) * patience(); }
 
   bool Heal() {
     aims_ = crowd_.may_compact = false;
     SetWallClocks({});
     // Links between members come back after a pause, and the last compactions may be on their way.
     const env::Time settled = world_.now() + 4 * options_.election + seconds(1);
-    return MustCopy("a replacement or a move does not come to an end", [&] {
+    return Must(copy_time(), "a replacement or a move does not come to an end", [&] {
       if (world_.now() < settled || !cluster_.CaughtUp()) return false;
       if (!IsSharded()) return Root() == nullptr;
       return AtRest() && AllShards([](auto& shard) { return shard.group().serves(); });
@@ -353,24 +340,23 @@ class ShardedRun final : public Simulation {
       }
       return false;
     };
-    const auto until_more = [this](std::string_view count, const std::function<void()>& order) {
+    const auto until_more = [this](std::string_view count, env::Duration time,
+                                   const std::function<void()>& order) {
       const size_t before = counts_[count];
-      const auto done = [&] {
+      return Must(time, fmt::format("without faults, there are no more {}", count), [&] {
         if (counts_[count] == before && AtRest()) order();
         return counts_[count] > before && AtRest();
-      };
-      const std::string what = fmt::format("without faults, there are no more {}", count);
-      return count == "splits" || count == "merges" ? MustCopy(what, done) : Must(what, done);
+      });
     };
     const auto sharded = [this] {
       if (!IsSharded()) MakeSharded();
       return IsSharded();
     };
     return (IsSharded() || Must("a plain store does not become sharded", sharded)) &&
-           until_more("splits", [this] { Reshape(false); }) &&
-           until_more("moves", [this] { Move(); }) &&
-           until_more("merges", [this] { Reshape(true); }) &&
-           until_more("backups", [this] { BackUp(); });
+           until_more("splits", copy_time(), [this] { Reshape(false); }) &&
+           until_more("moves", patience(), [this] { Move(); }) &&
+           until_more("merges", copy_time(), [this] { Reshape(true); }) &&
+           until_more("backups", patience(), [this] { BackUp(); });
   }
 
   bool Stop() {

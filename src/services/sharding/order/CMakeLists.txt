@@ -5,5 +5,5 @@ cairn_library(sharding_order
   DEPS cairn_sharding_state cairn_frontend cairn_member cairn_relay)
 
 cairn_test(sharding_order_test
-  SOURCES calls_test.cc order_test.cc
+  SOURCES calls_test.cc order_test.cc write_budget_test.cc
   DEPS cairn_sharding_order cairn_etcd_kind cairn_proto cairn_env_sim)

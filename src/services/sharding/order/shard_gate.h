@@ -38,8 +38,8 @@ class ShardGate {
   // sealed. The gate fetches missing items at once, also a seal.
   virtual void Close(int64_t item, env::Time deadline, Closed done) = 0;
 
-  // Commands get no ticket before this time. Items and closes go on.
-  virtual void Rest(env::Time until) = 0;
+  // For the next WriteBudget::kLife, commands get tickets no faster than this. Items and closes go on.
+  virtual void Limit(uint64_t bytes_per_second) = 0;
 };
 
 // Like Reply::Finish, but it declines the call after Refusal::kStale.

@@ -14,6 +14,8 @@ namespace cairn::sharding {
 namespace {
 
 constexpr env::Duration kPauseAfterError = env::milliseconds(10);
+// Each try looks at all waiting commands.
+constexpr env::Duration kRestWithoutBudget = env::milliseconds(10);
 // Measuring may take a lock.
 constexpr env::Duration kBetweenMeasurements = env::milliseconds(100);
 
@@ -176,11 +178,8 @@ void ShardLeader::Poll() {
   if (!term_ || asking_) return;
   const env::Time now = executor_.Now();
   if (now < pause_until_) return Later(pause_until_);
-  if (now < rest_until_) {
-    Later(rest_until_);
-  } else if (!sealed) {
-    Ask();
-  }
+  if (now >= rest_until_ && !sealed) Ask();
+  if (now < rest_until_) Later(rest_until_);
   if (!asking_ && !listening_) Listen();
 }
 
@@ -202,11 +201,20 @@ TicketQuestion ShardLeader::NewQuestion() {
 
 void ShardLeader::Ask() {
   if (std::exchange(parts_changed_, false)) Unblock();
+  const env::Time now = executor_.Now();
+  size_t kept = 0;
   // By index, because callbacks may submit more.
   for (size_t i = 0; i < waiting_.size(); ++i) {
-    if (const Slot slot = waiting_[i]; !MaybeDrop(slot)) asked_.push_back(slot);
+    const Slot slot = waiting_[i];
+    if (MaybeDrop(slot)) continue;
+    if (budget_.MaybeSpend(commands_[slot].bytes.size(), now)) {
+      asked_.push_back(slot);
+    } else {
+      waiting_[kept++] = slot;
+    }
   }
-  waiting_.clear();
+  waiting_.resize(kept);
+  if (kept > 0) rest_until_ = now + kRestWithoutBudget;
   if (asked_.empty()) return;
   TicketQuestion question = NewQuestion();
   question.count = static_cast<uint32_t>(asked_.size());

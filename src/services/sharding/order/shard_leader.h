@@ -21,6 +21,7 @@
 #include "src/env/timer.h"
 #include "src/services/sharding/order/questions.h"
 #include "src/services/sharding/order/shard_gate.h"
+#include "src/services/sharding/order/write_budget.h"
 #include "src/services/sharding/state/shard_machine.h"
 
 namespace cairn::sharding {
@@ -34,7 +35,9 @@ class ShardLeader final : public ShardGate {
 
   void Submit(std::string_view command, env::Time deadline, Done done) override;
   void Close(int64_t item, env::Time deadline, Closed done) override;
-  void Rest(env::Time until) override { rest_until_ = until; }
+  void Limit(uint64_t bytes_per_second) override {
+    budget_.Limit(bytes_per_second, executor_.Now());
+  }
 
  private:
   using Slot = uint32_t;
@@ -106,6 +109,7 @@ class ShardLeader final : public ShardGate {
   // For each ticket from first_ticket_ on: its commands in the log, and 1 until it is answered.
   std::deque<uint32_t> unsettled_;
   uint64_t first_ticket_ = 0;
+  WriteBudget budget_;
   env::Time rest_until_, pause_until_;
 
   std::deque<Closing> closes_;

@@ -140,7 +140,7 @@ env::Routine<Status> Copier::CopyVersions() {
       const Result<HistoryReader::Piece> piece = co_await next;
       trouble = piece.status();
       if (!piece.ok()) break;
-      round_bytes_ += piece->versions.size();
+      NoteCopied(piece->versions.size());
       std::vector<env::Routine<Status>> imports;
       for (size_t to = 0; to < imported_.size(); ++to)
         imports.emplace_back(Import(to, *piece)).Start();
@@ -202,7 +202,7 @@ env::Routine<Status> Copier::CopyRequests(size_t from) {
     std::vector<env::Routine<std::string>> imports;
     for (size_t to = 0; to < imported_.size(); ++to) {
       if (answer->records[to].empty()) continue;
-      round_bytes_ += answer->records[to].size();
+      NoteCopied(answer->records[to].size());
       imports.emplace_back(Propose(to, ImportRequestsCommand(answer->records[to]))).Start();
     }
     for (const env::Routine<std::string>& one : imports) co_await one;
@@ -212,6 +212,11 @@ env::Routine<Status> Copier::CopyRequests(size_t from) {
     };
     if (!answer->more || std::ranges::any_of(answer->records, passes_goal)) co_return OkStatus();
   }
+}
+
+void Copier::NoteCopied(size_t bytes) {
+  round_bytes_ += bytes;
+  throttle_.OnCopied(bytes);
 }
 
 bool Copier::EndRound() {
@@ -269,19 +274,25 @@ void Copier::Tick() {
     return GiveUp("the copy makes no progress" +
                   (trouble_.ok() ? std::string() : ": " + trouble_.message()));
   }
-  if (sealed || !history_reader_) return;
-  throttle_.OnTick(history_reader_->through(), root_.sequencer().revision());
-  const uint64_t rest_ms = kCopierTick / env::milliseconds(1) * throttle_.rest_percent() / 100;
-  if (rest_ms == 0) return;
+  if (!sealed) SlowWriters();
+}
+
+void Copier::SlowWriters() {
+  throttle_.OnTick();
+  const std::optional<double> bytes_per_tick = throttle_.bytes_per_tick();
+  if (!bytes_per_tick) return;
+  const auto bytes_per_second =
+      static_cast<uint64_t>(*bytes_per_tick * (env::seconds(1) / kCopierTick));
+  const AskToSlow ask{bytes_per_second / plan_.from.size()};
   const env::Time now = executor_.Now();
   const auto told =
-      [now, limit = rest_failures_,
+      [now, limit = slow_failures_,
        note = background::LogFailure("slow the writers of a shard", root_.group().name())](
-          const Result<AskRest::Answer>& answer) {
+          const Result<AskToSlow::Answer>& answer) {
         if (!answer.ok() && limit->Allow(now)) note(answer);
       };
   for (const Shard& shard : plan_.from)
-    Call(root_.calls(), shard.group, Place::kLeader, AskRest{rest_ms}, now + kCopierTick, told);
+    Call(root_.calls(), shard.group, Place::kLeader, ask, now + kCopierTick, told);
 }
 
 void Copier::GiveUp(const std::string& why) {

@@ -53,11 +53,13 @@ class Copier {
 
   // Points the reader at the goal of a round.
   env::Routine<Status> Aim();
+  void NoteCopied(size_t bytes);
   // Returns whether the round was short enough to seal the old shards.
   bool EndRound();
   env::Future<Status> Advance(Replacement::Step step);
 
   void Tick();
+  void SlowWriters();
   // The copy goes on until its job is polled.
   void GiveUp(const std::string& why);
   int64_t SealedAt() const;  // 0: not yet
@@ -80,7 +82,7 @@ class Copier {
   size_t round_bytes_ = 0;
   WriteThrottle throttle_;
   // Answers may come after this object is gone.
-  const std::shared_ptr<env::LogLimit> rest_failures_ = std::make_shared<env::LogLimit>();
+  const std::shared_ptr<env::LogLimit> slow_failures_ = std::make_shared<env::LogLimit>();
 
   env::Time progressed_;
   uint64_t reader_work_ = 0;

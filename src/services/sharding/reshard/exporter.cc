@@ -17,7 +17,6 @@ namespace {
 
 // A reader keeps hidden versions on the disk, and perhaps a thread.
 constexpr size_t kMostReaders = 6;
-constexpr uint64_t kLongestRestMs = 100;
 
 Status CopyLags() { return {StatusCode::kUnavailable, "a copy of the shard has not caught up"}; }
 
@@ -32,7 +31,7 @@ Exporter::Exporter(ShardCopy& copy, const ReshardOptions& options)
   Handle(copy.calls(), group, this, &Exporter::OnVersions);
   Handle(copy.calls(), group, this, &Exporter::OnKeep);
   Handle(copy.calls(), group, this, &Exporter::OnRequests);
-  Handle(copy.calls(), group, this, &Exporter::OnRest);
+  Handle(copy.calls(), group, this, &Exporter::OnSlow);
 }
 
 void Exporter::OnVersions(const AskVersions& ask, env::Time deadline, Reply reply) {
@@ -148,9 +147,8 @@ void Exporter::SendRequests(const AskRequests& ask, Reply reply) {
   reply.Send(Pack(answer));
 }
 
-void Exporter::OnRest(const AskRest& ask, env::Time, Reply reply) {
-  copy_.gate().Rest(executor_.Now() +
-                    env::milliseconds(std::min(ask.milliseconds, kLongestRestMs)));
+void Exporter::OnSlow(const AskToSlow& ask, env::Time, Reply reply) {
+  copy_.gate().Limit(ask.bytes_per_second);
   reply.Send({});
 }
 

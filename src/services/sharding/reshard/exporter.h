@@ -42,7 +42,7 @@ class Exporter {
   void OnKeep(const AskToKeep& ask, env::Time deadline, Reply reply);
   void OnRequests(const AskRequests& ask, env::Time deadline, Reply reply);
   void SendRequests(const AskRequests& ask, Reply reply);
-  void OnRest(const AskRest& ask, env::Time deadline, Reply reply);
+  void OnSlow(const AskToSlow& ask, env::Time deadline, Reply reply);
 
   Reader& ReaderOf(uint64_t id);
   void Serve(const AskVersions& ask, Reply reply);

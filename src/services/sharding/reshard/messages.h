@@ -60,16 +60,6 @@ void Fields(auto& io, Is<AskRequests> auto& v) {
 }
 void Fields(auto& io, Is<AskRequests::Answer> auto& v) { io(v.after, v.more, v.records); }
 
-// To a shard's leader: ShardGate::Rest.
-struct AskRest {
-  static constexpr CallKind kKind = 66;
-  uint64_t milliseconds = 0;
-
-  struct Answer {};
-};
-void Fields(auto& io, Is<AskRest> auto& v) { io(v.milliseconds); }
-void Fields(auto&, Is<AskRest::Answer> auto&) {}
-
 // To a shard's leader.
 struct AskSample {
   static constexpr CallKind kKind = 67;
@@ -119,9 +109,10 @@ struct AskToKeep {
   static constexpr CallKind kKind = 70;
   uint64_t reader = 0;
 
-  using Answer = AskRest::Answer;
+  struct Answer {};
 };
 void Fields(auto& io, Is<AskToKeep> auto& v) { io(v.reader); }
+void Fields(auto&, Is<AskToKeep::Answer> auto&) {}
 
 // To the root's leader: it should give up the replacement that makes this shard, if there is one.
 struct AskToStop {
@@ -129,7 +120,7 @@ struct AskToStop {
   uint64_t shard = 0;
   std::string why = {};
 
-  using Answer = AskRest::Answer;
+  using Answer = AskToKeep::Answer;
 };
 void Fields(auto& io, Is<AskToStop> auto& v) { io(v.shard, v.why); }
 
@@ -138,9 +129,18 @@ struct TellSample {
   static constexpr CallKind kKind = 72;
   AskSample::Answer sample;
 
-  using Answer = AskRest::Answer;
+  using Answer = AskToKeep::Answer;
 };
 void Fields(auto& io, Is<TellSample> auto& v) { io(v.sample); }
+
+// To a shard's leader: ShardGate::Limit.
+struct AskToSlow {
+  static constexpr CallKind kKind = 73;
+  uint64_t bytes_per_second = 0;
+
+  using Answer = AskToKeep::Answer;
+};
+void Fields(auto& io, Is<AskToSlow> auto& v) { io(v.bytes_per_second); }
 
 std::string Pack(const auto& message) { return codec::Encode(message); }
 

@@ -203,6 +203,36 @@ TEST_P(ReshardTest, SplitsAndMergesKeepHistoryLeasesAndRequestIds) {
   ExpectNoUnusedGroups();
 }
 
+// Each of them has a write waiting at all times. Together they are much faster than the copy.
+TEST_P(ReshardTest, ASplitCatchesUpWithManyWriters) {
+  Create();
+  PutSome(30);
+  for (env::sim::Host* host : hosts_) host->disk().faults().sync_slowdown = 5;
+  while (root().replacements().empty()) ASSERT_FALSE(Ask({.keys = {"m"}}).done);
+  RootMachine& machine = root();
+  const Replacement plan = machine.replacements().front();
+  mvcc::Store& copy = CopyOf(plan.id()).store();
+  ASSERT_TRUE(Until([&] { return copy.revision() > 1; }));
+
+  const std::string put = Command(Kind::kPut, PutOf("a", "value"));
+  int writers = 60;
+  bool stopping = false;
+  const std::function<void()> write = [&] {
+    const env::Time by = LoopOf(kGateway).executor().Now() + env::seconds(5);
+    store().Write(plan.from[0].group, put, by, [&](const auto& reply) {
+      if (reply.ok() && !stopping) return write();
+      EXPECT_TRUE(reply.ok() || RefusalOf(reply.status()) == Refusal::kMoved) << reply.status();
+      --writers;
+    });
+  };
+  On(kGateway, [&] {
+    for (int i = 0; i < writers; ++i) write();
+  });
+  EXPECT_TRUE(Until(env::seconds(20), [&] { return machine.list().shards.size() == 2; }));
+  stopping = true;
+  EXPECT_TRUE(Until([&] { return writers == 0; }));
+}
+
 TEST_P(ReshardTest, ASuccessorGoesOnWhereverAMemberDies) {
   Create({"m"});
   PutSome(30);

@@ -1,13 +1,12 @@
-// WriteThrottle: decides how far the writers of old shards are slowed, so that their copy catches up.
+// WriteThrottle: decides how much the writers of old shards may write, so that their copy catches up.
 //
 // Each round of a copy brings what was written during the last one. With writers at 80% of the copy's
 // speed, all rounds together take five times as long as the first. Faster writers are never caught. So
-// the throttle holds them near half of that speed. It acts within a round, as one can take minutes.
+// the writers get half as many bytes as the copy moves, however many they are.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <utility>
 
@@ -15,33 +14,40 @@ namespace cairn::sharding::reshard {
 
 class WriteThrottle {
  public:
-  // Call it once a tick, with the last revision that is copied, and the store's.
-  void OnTick(int64_t copied, int64_t written) {
+  void OnCopied(size_t bytes) { bytes_ += bytes; }
+  void OnTick() {
+    // The wait for the new shards' first leaders says nothing about the speed.
+    if (bytes_ == 0 && speed_ == 0) return;
+    ++ticks_;
     // Slower writers would not help a copy that stands still.
-    if (copied == copied_) return;
-    const bool too_fast = 2 * (written - written_) > copied - copied_;
-    copied_ = copied;
-    written_ = written;
-    // The first round brings old data, whose revisions say nothing about today's writers.
-    if (last_round_bytes_) Add(too_fast ? kTickStep : -kTickStep);
+    if (bytes_ == 0) return;
+    const double speed = static_cast<double>(std::exchange(bytes_, 0)) / std::exchange(ticks_, 0);
+    speed_ = speed_ == 0 ? speed : speed_ + (speed - speed_) / 4;
   }
-  // The last rounds are too short for the ticks to act.
+  // A command can leave more to copy than its own bytes, such as the deletion of a range. That shows
+  // from the third round on, because the second brings what was written without a limit.
   void OnRound(size_t bytes) {
-    const std::optional<size_t> before = std::exchange(last_round_bytes_, bytes);
-    if (before && bytes > *before / 4 * 3) Add(kRoundStep);
+    if (++rounds_ > 2 && bytes > last_round_bytes_ / 4 * 3)
+      share_ = std::max(share_ / 2, kLeastShare);
+    last_round_bytes_ = bytes;
   }
 
-  // The share of each tick in which the old shards admit no writes.
-  int rest_percent() const { return rest_percent_; }
+  // Of commands, for all old shards together. Nobody waits for the first round, which may be the last.
+  std::optional<double> bytes_per_tick() const {
+    return rounds_ == 0 || speed_ == 0 ? std::nullopt : std::optional(share_ * speed_);
+  }
 
  private:
-  static constexpr int kTickStep = 3, kRoundStep = 15, kMostPercent = 90;
+  static constexpr double kLeastShare = 1.0 / 64;
 
-  void Add(int step) { rest_percent_ = std::clamp(rest_percent_ + step, 0, kMostPercent); }
+  // Since the last tick with progress.
+  size_t bytes_ = 0;
+  int ticks_ = 0;
 
-  int64_t copied_ = 0, written_ = 0;
-  std::optional<size_t> last_round_bytes_;
-  int rest_percent_ = 0;
+  double speed_ = 0;  // a moving average, in bytes per tick
+  double share_ = 0.5;
+  int rounds_ = 0;
+  size_t last_round_bytes_ = 0;
 };
 
 }  // namespace cairn::sharding::reshard

@@ -5,34 +5,36 @@
 namespace cairn::sharding::reshard::write_throttle_test {
 namespace {
 
-// The copy takes 100 revisions a tick. Returns how many the writers add in 1,000 ticks.
-int64_t Written(WriteThrottle& throttle, int64_t wanted_a_tick) {
-  int64_t written = 0;
-  for (int64_t tick = 1; tick <= 1000; ++tick) {
-    written += wanted_a_tick * (100 - throttle.rest_percent()) / 100;
-    throttle.OnTick(tick * 100, written);
+// Returns how many bytes the writers may add meanwhile. The copy takes 1,000 bytes a tick.
+double Round(WriteThrottle& throttle, size_t bytes) {
+  double allowed = 0;
+  for (size_t copied = 0; copied < bytes; copied += 1000) {
+    throttle.OnCopied(1000);
+    throttle.OnTick();
+    allowed += throttle.bytes_per_tick().value_or(0);
   }
-  return written;
+  throttle.OnRound(bytes);
+  return allowed;
 }
 
-TEST(WriteThrottle, FastWritersGetHalfOfTheCopysSpeedWithinOneRound) {
-  for (const int64_t wanted : {80, 300}) {
-    WriteThrottle throttle;
-    throttle.OnRound(1 << 20);
-    const int64_t written = Written(throttle, wanted);
-    EXPECT_GT(written, 44'000);
-    EXPECT_LT(written, 58'000);
-  }
+TEST(WriteThrottle, WritersGetHalfOfTheCopysSpeedFromTheSecondRound) {
+  WriteThrottle throttle;
+  for (int i = 0; i < 10; ++i) throttle.OnTick();
+  EXPECT_EQ(Round(throttle, 2000), 0);
+  EXPECT_EQ(Round(throttle, 400'000), 200'000);
+  EXPECT_EQ(Round(throttle, 200'000), 100'000);
+  for (int i = 0; i < 100; ++i) throttle.OnTick();
+  EXPECT_EQ(throttle.bytes_per_tick(), 500) << "the copy stands still";
 }
 
-TEST(WriteThrottle, NobodyWaitsWhereThatWouldNotHelp) {
-  WriteThrottle first_round, slow_writers, stuck_copy;
-  EXPECT_EQ(Written(first_round, 300), 300'000);
-  slow_writers.OnRound(1 << 20);
-  EXPECT_EQ(Written(slow_writers, 40), 40'000);
-  stuck_copy.OnRound(1 << 20);
-  stuck_copy.OnTick(0, 1000);
-  EXPECT_EQ(stuck_copy.rest_percent(), 0);
+TEST(WriteThrottle, RoundsShrinkEvenIfSmallCommandsLeaveMuchToCopy) {
+  WriteThrottle throttle;
+  size_t bytes = 100'000;
+  Round(throttle, bytes);
+  for (int round = 0; bytes > 10'000; ++round) {
+    ASSERT_LT(round, 20);
+    bytes = static_cast<size_t>(8 * Round(throttle, bytes));
+  }
 }
 
 }  // namespace
