@@ -33,6 +33,25 @@ function(cairn_seeds name first more)
   cairn_background_tests(sim_${name}_seeds sim_${name}_more_seeds)
 endfunction()
 
+# cairn_pinned_seed(NAME SEED PROBE OPTION...): a seed with a situation that the others seldom meet. It fails unless it
+# reaches the probe with the text PROBE. Another compiler may give a seed another run, so only that of CI has these tests.
+function(cairn_pinned_seed name seed probe)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION MATCHES "^12\\."
+      AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    add_test(NAME sim_${name} COMMAND cairn-sim ${ARGN} --seed ${seed} --reach ${probe} --quiet)
+    set_tests_properties(sim_${name} PROPERTIES LABELS sim)
+  endif()
+endfunction()
+
+# Seeds in a test of its own would get no fresh ones beside them, and could lose their situation unnoticed.
+file(GLOB lists */CMakeLists.txt)
+foreach(list ${lists})
+  file(STRINGS ${list} own_tests REGEX "^ *add_test")
+  if(own_tests)
+    message(FATAL_ERROR "${list} calls add_test. Use cairn_seeds or cairn_pinned_seed.")
+  endif()
+endforeach()
+
 add_executable(cairn-sim main.cc)
 target_link_libraries(cairn-sim PRIVATE cairn_sim cairn_checked CLI11::CLI11)
 cairn_optimize_little(cairn-sim)

@@ -1,6 +1,7 @@
 // cairn-sim: runs seeds and reports for each whether all checks passed. For a failed seed it prints
 // the command that replays it, and the exit code is 1. The exit code is also 1 if a large range of
-// seeds, with randomly drawn options, did not cover what it should.
+// seeds, with randomly drawn options, did not cover what it should, or if no seed reached the probe of
+// --reach.
 #include <fmt/format.h>
 #include <signal.h>
 #include <unistd.h>
@@ -39,6 +40,7 @@ struct Arguments {
   uint64_t count = 1;
   double duration = 0;  // 0: the seed decides
   std::string only, mutation;
+  std::string reach;  // the text of a probe
   bool list_mutations = false;
   bool verbose = false;
   bool quiet = false;
@@ -152,6 +154,8 @@ void AddOptions(CLI::App& app, Arguments& to) {
   app.add_option("--mutation", to.mutation,
                  "activate this bug; requires a build with mutations (./x mutations)");
   app.add_flag("--list-mutations", to.list_mutations, "print the names of all mutations");
+  app.add_option("--reach", to.reach,
+                 "run seeds until one reaches the probe with this text, and fail if none does");
   app.add_flag("--stop", to.stop, "stop at the first seed that fails");
   app.add_flag("-v,--verbose", to.verbose, "the members' log on stderr, with virtual time");
   app.add_flag("-q,--quiet", to.quiet, "only report failing seeds");
@@ -205,6 +209,13 @@ std::optional<Seeds> SeedsToRun(const Arguments& a) {
   return seeds;
 }
 
+// Null if no probe has this text.
+const base::Probe* FindProbe(std::string_view branch) {
+  const base::Probe* probe = base::Probe::first;
+  while (probe != nullptr && probe->branch != branch) probe = probe->next;
+  return probe;
+}
+
 // Returns their sum.
 size_t PrintCounts(std::string_view title, const Counts& counts) {
   size_t sum = 0;
@@ -217,12 +228,18 @@ size_t PrintCounts(std::string_view title, const Counts& counts) {
 
 // Returns the exit code.
 int RunSeeds(Seeds seeds, const Arguments& arguments) {
+  const base::Probe* const goal = FindProbe(arguments.reach);
+  if (goal == nullptr && !arguments.reach.empty()) {
+    fmt::print(stderr, "--reach \"{}\": no such probe; give the second text of a PROBE\n",
+               arguments.reach);
+    return 2;
+  }
   const auto begin = std::chrono::steady_clock::now();
   uint64_t failed = 0;
   Coverage coverage(base::Probe::first);
   for (uint64_t s = seeds.first; s <= seeds.last; ++s) {
     failed += RunSeed(s, arguments, &coverage) != 0 ? 1 : 0;
-    if (arguments.stop && failed > 0) seeds.last = s;
+    if ((arguments.stop && failed > 0) || (goal != nullptr && goal->reached)) seeds.last = s;
   }
   const double took =
       std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
@@ -234,7 +251,15 @@ int RunSeeds(Seeds seeds, const Arguments& arguments) {
   }
   // Fixed options or a mutation may make some things impossible, so coverage is not checked then.
   bool vacuous = false;
-  if (arguments.extra.empty()) {
+  if (goal != nullptr && goal->reached) {
+    fmt::print("seed {}: {}\n", seeds.last, goal->branch);
+  } else if (goal != nullptr) {
+    fmt::print(
+        "VACUITY: it never happened that {0}. A change of timing makes a seed another run. Find a "
+        "new one: ./x sim{1}{2} --quiet --seeds 1..10000 --reach \"{0}\"\n",
+        goal->branch, KindOfRun(arguments.overrides), arguments.extra);
+    vacuous = true;
+  } else if (arguments.extra.empty()) {
     for (const std::string& missing : coverage.Missing()) {
       fmt::print("VACUITY: in all these seeds {}\n", missing);
       vacuous = true;

@@ -11,6 +11,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "sim/simulation.h"
+#include "src/base/probe.h"
 #include "src/store/command/command.h"
 #include "src/store/mvcc/tables/table_files.h"
 
@@ -74,12 +75,19 @@ class CostsRun final : public Simulation {
     command::Encode(kind, request.SerializeAsString(), &bytes);
     outcome_ = std::make_shared<std::optional<bool>>();
     deadline_ = world_.now() + 4 * options_.election;
-    cluster_.process(*leader)->executor().Post([this, i = *leader, bytes, outcome = outcome_] {
-      member::GroupMember* copy = cluster_.member(i);
-      if (copy == nullptr) return;
-      copy->replica().Propose(bytes, copy->env().executor.Now() + 4 * options_.election,
-                              [outcome](const Result<std::string>& got) { *outcome = got.ok(); });
-    });
+    cluster_.process(*leader)->executor().Post(
+        [this, i = *leader, bytes, kind, outcome = outcome_] {
+          member::GroupMember* copy = cluster_.member(i);
+          if (copy == nullptr) return;
+          const auto done = [kind, outcome](const Result<std::string>& got) {
+            *outcome = got.ok();
+            etcdserverpb::TxnResponse txn;
+            if (got.ok() && kind == command::Kind::kTxn && txn.ParseFromString(*got) &&
+                !txn.succeeded())
+              RARE_PROBE("costs", "a round is in the log twice");
+          };
+          copy->replica().Propose(bytes, copy->env().executor.Now() + 4 * options_.election, done);
+        });
     return false;
   }
 

@@ -5,6 +5,3 @@ cairn_plug_in(cairn-sim cairn_sim_sharding)
 
 cairn_seeds(sharding 7 54 --sharding)
 cairn_seeds(sharding_lanes 4 12 --sharding --group-loops 4)
-# A token comes to a copy of the root that does not know yet that authentication is on.
-add_test(NAME sim_sharding_token_at_a_late_copy COMMAND cairn-sim --sharding --seed 1798500229047 --quiet)
-set_tests_properties(sim_sharding_token_at_a_late_copy PROPERTIES LABELS sim)

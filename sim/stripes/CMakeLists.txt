@@ -6,6 +6,4 @@ cairn_test(sim_hard_disks_test SOURCES hard_disks_test.cc DEPS cairn_sim_stripes
 cairn_seeds(stripes 8 48 --stripes)
 cairn_seeds(uploads 6 30 --uploads)
 cairn_test(sim_uploads_test SOURCES uploads_test.cc DEPS cairn_sim_stripes)
-# A repair puts two fragments on one machine. The next round must wait until they are spread.
-add_test(NAME sim_uploads_crowded_machine COMMAND cairn-sim --uploads --seed 635036393675 --quiet)
-set_tests_properties(sim_uploads_crowded_machine PROPERTIES LABELS sim)
+cairn_pinned_seed(uploads_crowded_machine 635036393675 "a repair has put two fragments on one machine" --uploads)

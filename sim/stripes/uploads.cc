@@ -10,6 +10,7 @@
 #include "sim/run.h"
 #include "sim/stripes/gateway.h"
 #include "sim/workload.h"
+#include "src/base/probe.h"
 #include "src/env/sim/process.h"
 #include "src/objects/ledger/stripes.h"
 
@@ -229,8 +230,10 @@ class UploadsRun {
     if (!objects::HasAllCopies(extent, nodes)) return "lacks a file";
     // An urgent repair may have put two files on one machine. The next round must not begin before
     // the manager has moved one of them.
-    if (shape_.machines > 1 && objects::MeasureStripe(extent, nodes).machines() <= kLosses)
+    if (shape_.machines > 1 && objects::MeasureStripe(extent, nodes).machines() <= kLosses) {
+      RARE_PROBE("uploads", "a repair has put two fragments on one machine");
       return "would not survive the next round's losses";
+    }
     for (const stripes::pb::Copy& copy : extent.copies()) {
       if (copy.state() != stripes::pb::Copy::GOOD) return "has a file too many";
       const objects::FoundDisk at = objects::FindDisk(nodes, copy.disk());

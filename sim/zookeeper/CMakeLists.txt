@@ -10,6 +10,4 @@ cairn_plug_in(cairn-sim cairn_sim_zookeeper)
 
 cairn_seeds(zookeeper 26 245 --zookeeper)
 cairn_seeds(zookeeper_lanes 4 25 --zookeeper --group-loops 4)
-# A waiter gets an event from its last round, after it has arrived at the barrier again.
-add_test(NAME sim_zookeeper_old_watch COMMAND cairn-sim --zookeeper --seed 707383153037 --quiet)
-set_tests_properties(sim_zookeeper_old_watch PROPERTIES LABELS sim)
+cairn_pinned_seed(zookeeper_old_watch 707383153037 "a waiter gets an event from its last round" --zookeeper)

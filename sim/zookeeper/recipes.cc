@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "sim/zookeeper/program.h"
+#include "src/base/probe.h"
 
 namespace cairn::sim::zk {
 namespace {
@@ -76,7 +77,8 @@ class BarrierWaiter final : public Program {
   // The barrier may be up again already, but it was down. An event before the waiter is stopped
   // comes from a watch of its last round, and may tell of a time before it arrived.
   void OnEvent() override {
-    if (stopped_) Pass();
+    if (stopped_) return Pass();
+    if (arrived_) RARE_PROBE("zookeeper", "a waiter gets an event from its last round");
   }
 
   void Pass() {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/base/probe.h"
 #include "src/objects/ledger/tokens.h"
 #include "src/services/jobs/planner/inquiries.h"
 #include "src/services/jobs/planner/orders.h"
@@ -31,7 +32,9 @@ void ExcuseLateBeats(mvcc::Store& store, env::Time now, env::Duration hold, Work
   if (!store.overloaded()) return;
   for (auto& [session, worker] : table.workers()) {
     if (worker.answer || now - worker.heard < hold) continue;
-    if (objects::CheckSessionOwner(store, session, worker.beat.token()).ok()) worker.heard = now;
+    if (!objects::CheckSessionOwner(store, session, worker.beat.token()).ok()) continue;
+    RARE_PROBE("jobs", "an overloaded leader excuses a late beat");
+    worker.heard = now;
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/base/probe.h"
 #include "src/base/quoted.h"
 
 namespace cairn::primary {
@@ -159,7 +160,9 @@ void Pair::Finish() {
 void Pair::Soon(env::Task task) {
   env_.executor.Post(
       lifetime_.Guard([this, role = role_changes_, task = std::move(task)]() mutable {
-        if (role == role_changes_ && !ending_) task();
+        if (role != role_changes_) return;
+        if (!ending_) return task();
+        RARE_PROBE("pair", "a primary is deposed while it stops");
       }));
 }
 
