@@ -67,3 +67,4 @@ cairn_seeds(keys 19 200)
 cairn_seeds(keys_lanes 4 16 --group-loops 4)
 # Users, permissions and tokens.
 cairn_seeds(users 36 330 --users)
+cairn_seeds(users_lanes 2 10 --users --group-loops 4)
