@@ -94,7 +94,9 @@ env::Routine<Status> CheckOrphans(ManagerContext& context, bool deletes,
   for (const uint64_t id : disks) {
     context.Observe();
     const FoundDisk disk = FindDisk(context.nodes(), id);
-    if (disk.disk == nullptr || (!disk.up() && disk.disk->copies() == 0)) continue;
+    // A drained disk may be taken out before its last files are deleted.
+    if (disk.disk == nullptr || (!disk.up() && disk.disk->copies() == disk.disk->dropped()))
+      continue;
     diskspb::CheckReport::Orphans found;
     found.set_node(disk.node->name());
     found.set_path(disk.disk->path());
