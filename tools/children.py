@@ -47,7 +47,7 @@ class Children:
         signal.pthread_sigmask(signal.SIG_SETMASK, self.mask)
 
     def start(self, command: Sequence[str], log: pathlib.Path, limit_s: float = 0) -> int:
-        """Replaces `log` with the command's output. A limit of 0 is none."""
+        """Replaces `log` with the command's output. 0 means no limit."""
         # `timeout` passes each signal on to the command's whole process group.
         words = ["setpriv", "--pdeathsig=INT", "timeout", "--signal=INT", f"--kill-after={GRACE_S}", str(limit_s)]
         log.parent.mkdir(parents=True, exist_ok=True)
