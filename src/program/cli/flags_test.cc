@@ -298,9 +298,10 @@ TEST(Flags, ValuesThatVersion010AcceptedAreReadAsItDid) {
   EXPECT_EQ(ReadYaml("grpc-keepalive-min-time: 5").Get("grpc-keepalive-min-time"), "5ns");
   EXPECT_EQ(ReadYaml("name: m1\n---\nname: m2\n").Get("name"), "m1");
   const FlagValues flags = Read({"--name='m1'"}, {"ETCD_DATA_DIR=d\r"});
-  EXPECT_EQ(flags.GetBefore("name"), "'m1'");
-  EXPECT_EQ(flags.GetBefore("data-dir"), "d\r");
-  EXPECT_EQ(ReadYaml("data_dir: d").GetBefore("data-dir"), "");
+  EXPECT_EQ(flags.literal_name, "'m1'");
+  EXPECT_EQ(flags.literal_data_dir, "d\r");
+  EXPECT_EQ(ReadYaml("data_dir: d").literal_data_dir, "");
+  EXPECT_EQ(ReadYaml("data-dir: ' d'").literal_data_dir, " d");
 }
 
 TEST(ConfigFile, GivenValuesCanBeWrittenAsAFile) {

@@ -321,12 +321,9 @@ void ReadSwitches(const FlagValues& values, Reader* reader, Config* config) {
   if (std::ranges::count(config->allowed_hosts, "*") > 0) config->allowed_hosts.clear();
 }
 
-Config::Before ReadBefore(const FlagValues& values) {
-  Config::Before before{values.GetBefore("name"), values.GetBefore("initial-cluster-token"),
-                        values.GetBefore("data-dir"), env::NormalPath(values.GetBefore("wal-dir"))};
-  if (before.data_dir.empty()) before.data_dir = before.name + ".etcd";
-  before.data_dir = env::NormalPath(before.data_dir);
-  return before;
+std::string DataDirBefore(const FlagValues& values) {
+  if (!values.literal_data_dir.empty()) return env::NormalPath(values.literal_data_dir);
+  return env::NormalPath((values.literal_name.empty() ? "default" : values.literal_name) + ".etcd");
 }
 
 }  // namespace
@@ -344,7 +341,7 @@ Result<Config> MakeConfig(const FlagValues& values, membership::LookUp look_up) 
   Config config;
   config.warnings = values.warnings;
   config.doubts = values.doubts;
-  config.before = ReadBefore(values);
+  config.data_dir_before = DataDirBefore(values);
   config.look_up = std::move(look_up);
   Reader reader(values, &config.warnings);
   config.name = reader.Text("name");

@@ -100,15 +100,8 @@ struct Config : Common {
 
   LogConfig log;
 
-  // How version 0.1.0 understood the same flags (FlagValues::before). A member that began with that
-  // version may have this name and these directories.
-  struct Before {
-    std::string name;
-    std::string initial_cluster_token;
-    std::string data_dir;
-    std::string wal_dir;  // empty if it was not given
-  };
-  Before before;
+  // Where version 0.1.0 kept the data, given the same settings (DataDir::CheckPlaceBefore).
+  std::string data_dir_before;
   // FlagValues::doubts.
   std::vector<std::string> doubts;
 

@@ -35,8 +35,7 @@ std::vector<std::string> PeerPlaces(const std::vector<membership::Member>& membe
 bool DescribesAnotherCluster(const Config& config, const Identity& found) {
   return config.initial_cluster_given && !config.initial_cluster_state_existing &&
          config.initial_cluster_token_given && !found.token.empty() &&
-         found.token != config.initial_cluster_token &&
-         found.token != config.before.initial_cluster_token;
+         found.token != config.initial_cluster_token;
 }
 
 bool NamesAnyOf(const Config& config, const std::vector<membership::Member>& members) {
@@ -67,18 +66,6 @@ std::string HowToDoWithoutLog(const Config& config, const Identity& found) {
   return "restore a backup. Or, to lose only the last writes, " + note +
          ", and run `cairn recover --data-dir=" + config.data_dir + " --wal-dir=" + config.wal_dir +
          " --yes`";
-}
-
-// For the member `whose`, which has no log where the flags point.
-Status CheckLogBefore(env::FileSystem& files, const Config& config, const std::string& whose) {
-  const std::string& before = config.before.wal_dir;
-  if (before.empty() || before == config.wal_dir) return OkStatus();
-  const auto contents = member::InspectLogFolder(files, before);
-  if (!contents.ok() || !contents->has_log()) return OkStatus();
-  return Refused(whose + " but its log is not in " + Quoted(config.wal_dir) + ". One is in " +
-                 Quoted(before) +
-                 ", which version 0.1.0 used with the same settings; move it to where it belongs, "
-                 "or correct --wal-dir");
 }
 
 DataDir::DataDir(env::FileSystem& files, const Config& config)
@@ -264,9 +251,12 @@ Status DataDir::Adopt(Identity found, const Config& config) {
     found.name = config.name;
     found.token = config.initial_cluster_token;
   }
-  if (config.name_given && config.name != found.name && config.before.name != found.name) {
+  if (config.name_given && config.name != found.name) {
+    // Version 0.1.0 stored a name with its quotes and blanks, which flags now drop.
+    const bool literal = found.name.find_first_of("'\" \t\r") != std::string::npos;
     return Refused(whose + ", not to member " + Quoted(config.name) +
-                   "; correct --data-dir or --name");
+                   "; correct --data-dir or --name" +
+                   (literal ? ". If it is the right directory, leave out --name" : ""));
   }
   if (DescribesAnotherCluster(config, found)) {
     return Refused(whose + " (--initial-cluster=" + datadir::ToString(found.first_members) +
@@ -300,9 +290,6 @@ Status DataDir::CheckLog(const Config& config, const std::string& whose, Identit
   const Identity& found = *identity;
   const auto contents = member::InspectLogFolder(files_, wal_dir_);
   if (!contents.ok()) return contents.status();
-  if (found.complete && !contents->has_log()) {
-    if (Status s = CheckLogBefore(files_, config, whose); !s.ok()) return s;
-  }
   // This looks like the mount point of an unmounted disk. A log begun there would replace the real
   // one.
   if (found.complete && contents->empty) {
@@ -357,7 +344,7 @@ Status DataDir::NoteAlone(bool alone) {
 }
 
 Status DataDir::CheckPlaceBefore(env::FileSystem& files, const Config& config) {
-  const std::string& before = config.before.data_dir;
+  const std::string& before = config.data_dir_before;
   if (before == config.data_dir) return OkStatus();
   const auto found = datadir::ReadIdentity(files, before);
   const bool lives =

@@ -394,20 +394,25 @@ TEST_F(DataDirTest, OldProgramsStayLockedOutWhenTheIdentityChanges) {
     EXPECT_EQ(ReadWholeFile(files_, identity_path() + suffix)->substr(0, 9), "cairn-id\x02");
 }
 
-// Version 0.1.0 took a trailing carriage return as part of the path.
-TEST_F(DataDirTest, TheErrorNamesALogWhereVersion010KeptIt) {
-  const std::vector<std::string> arguments = {"--name=m1", "--data-dir=" + data_dir()};
-  const std::vector<std::string> environment = {"ETCD_WAL_DIR=" + root_ + "/disk\r"};
-  const Config config = *MakeConfig(*ReadFlags(ProcessFlags(), arguments, environment));
-  EXPECT_EQ(config.wal_dir, root_ + "/disk");
+// Version 0.1.0 took quotes and a trailing carriage return as part of a value.
+TEST_F(DataDirTest, NoMemberBeginsBesideTheDataOfVersion010) {
+  StartOnce(Make("m1"));
+  std::filesystem::rename(data_dir(), data_dir() + "\r");
+  const std::vector<std::string> environment = {"ETCD_DATA_DIR=" + data_dir() + "\r"};
+  const Config config = *MakeConfig(*ReadFlags(ProcessFlags(), {}, environment));
+  EXPECT_THAT(DataDir::CheckPlaceBefore(files_, config).message(),
+              HasSubstr("\\r\" does, which version 0.1.0 used"));
+}
+
+TEST_F(DataDirTest, AStoredNameWithQuotesNeedsNoFlag) {
+  Config config = Make("m1");
   StartOnce(config);
-  std::filesystem::rename(root_ + "/disk", root_ + "/disk\r");
-  EXPECT_THAT(ErrorOf(config).message(),
-              AllOf(HasSubstr("its log is not in \"" + root_ + "/disk\""),
-                    HasSubstr("One is in \"" + root_ + "/disk\\r\", which version 0.1.0 used")));
-  std::filesystem::remove_all(root_ + "/disk");
-  std::filesystem::rename(root_ + "/disk\r", root_ + "/disk");
-  StartOnce(config);
+  Identity identity = datadir::ReadIdentity(files_, data_dir())->identity;
+  identity.name = "'m1'";
+  ASSERT_TRUE(datadir::WriteIdentity(files_, data_dir(), identity).ok());
+  EXPECT_THAT(ErrorOf(config).message(), HasSubstr("leave out --name"));
+  config.name_given = false;
+  EXPECT_TRUE(Open(config).ok());
 }
 
 // As after a crash of the very first start, before it had begun a log.

@@ -34,8 +34,8 @@ struct LogConfig {
   log::Level milestones() const { return std::clamp(level, log::Level::kInfo, log::Level::kWarn); }
 };
 
-// Reads the value of --log-rotation-config-json. Version 0.1.0 started with any value, so a mistake
-// only adds to `warnings`. The defaults that replace it delete nothing.
+// Reads the value of --log-rotation-config-json. A mistake only adds to `warnings`. The defaults
+// that replace it delete nothing.
 LogRotation ReadLogRotation(std::string_view json, std::vector<std::string>* warnings);
 
 }  // namespace cairn::config

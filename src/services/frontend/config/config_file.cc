@@ -73,7 +73,7 @@ class FileReader {
                        ": there are no keys and values in it; write lines such as name: m1, with a "
                        "blank after the colon");
       }
-      return ReadSection(documents[0], "");
+      return ReadTop(documents[0]);
     } catch (const YAML::Exception& e) {
       return Invalid(WhyNotYaml(e));
     }
@@ -84,7 +84,7 @@ class FileReader {
     return std::string(path_) + ", line " + std::to_string(mark.line + 1);
   }
 
-  // Version 0.1.0 read the first document alone.
+  // Only the first document counts.
   Status ReadUpTo(const YAML::Mark& dead_end) {
     const std::string why =
         Line(dead_end) + ", column " + std::to_string(dead_end.column + 1) +
@@ -92,7 +92,12 @@ class FileReader {
     const YAML::Node first = YAML::Load(text_);
     if (!first.IsMap()) return Invalid(why);
     values_->doubts.push_back(why);
-    return ReadSection(first, "");
+    return ReadTop(first);
+  }
+
+  Status ReadTop(const YAML::Node& top) {
+    for (const auto& item : top) values_->NoteLiteral(item.first.Scalar(), item.second.Scalar());
+    return ReadSection(top, "");
   }
 
   std::string WhyNotYaml(const YAML::Exception& e) const {
@@ -258,20 +263,6 @@ const FlagSpec* FileReader::FlagOfKey(std::string_view section, const std::strin
   return table.Find(key);
 }
 
-// Reads the values that version 0.1.0 found in the file.
-void ReadAsBefore(std::string_view text, FlagValues* values) {
-  try {
-    const YAML::Node root = YAML::Load(std::string(text));
-    if (!root.IsMap()) return;
-    for (const auto& item : root) {
-      if (!item.second.IsScalar() || item.second.Scalar().empty()) continue;
-      values->before.insert_or_assign(item.first.Scalar(), item.second.Scalar());
-    }
-  } catch (const YAML::Exception&) {  // NOLINT(bugprone-empty-catch)
-    // Version 0.1.0 did not start with such a file.
-  }
-}
-
 }  // namespace
 
 Result<FlagValues> ReadConfigFile(const FlagTable& table, std::string_view text,
@@ -283,7 +274,6 @@ Result<FlagValues> ReadConfigFile(const FlagTable& table, std::string_view text,
   if (Status s = FileReader(text, path).Read(&values); !s.ok()) {
     return other_kind ? Invalid(*other_kind) : s;
   }
-  ReadAsBefore(text, &values);
   values.WarnOfNoEffect();
   return values;
 }

@@ -127,7 +127,7 @@ Status ReadArguments(std::span<const std::string> arguments, FlagValues* values)
       all = std::string(values->Get(flag->name)) + "," + std::string(value);
       value = all;
     }
-    values->before.insert_or_assign(std::string(flag->name), std::string(value));
+    values->NoteLiteral(flag->name, value);
     if (Status s = Take(*flag, shown, value, values); !s.ok()) return s;
   }
   return OkStatus();
@@ -147,7 +147,7 @@ Status ReadEnvironment(Environment environment, FlagValues* values) {
     if (found.empty()) continue;
     // An empty variable counts as not set.
     if (found.mapped().empty()) continue;
-    if (!values->Given(flag.name)) values->before.emplace(flag.name, found.mapped());
+    if (!values->Given(flag.name)) values->NoteLiteral(flag.name, found.mapped());
     // A file from Windows leaves a carriage return at the end.
     const std::string_view value = Trim(found.mapped());
     if (value.empty()) continue;
@@ -188,9 +188,9 @@ std::vector<std::string> FlagValues::GetList(std::string_view name) const {
   return {items.begin(), items.end()};
 }
 
-std::string FlagValues::GetBefore(std::string_view name) const {
-  const auto found = before.find(name);
-  return found != before.end() ? found->second : std::string(table->Find(name)->fallback);
+void FlagValues::NoteLiteral(std::string_view name, std::string_view text) {
+  if (name == "name") literal_name = text;
+  if (name == "data-dir") literal_data_dir = text;
 }
 
 std::string FlagValues::Shown(std::string_view name) const {

@@ -106,12 +106,13 @@ struct FlagValues {
   const FlagTable* table = nullptr;  // must outlive the values
   std::map<std::string, Setting, std::less<>> given;
   std::vector<std::string> warnings;
-  // Ambiguous values that version 0.1.0 accepted. They are read as it read them. A member without
-  // data refuses to start with them; a member with data starts with a warning.
+  // Ambiguous values. A member without data refuses to start with them; a member with data starts
+  // with a warning.
   std::vector<std::string> doubts;
-  // What version 0.1.0 understood, by flag name. It took text literally, with quotes and blanks,
-  // and knew only one spelling of the keys in a file.
-  std::map<std::string, std::string, std::less<>> before;
+  // The two values that choose the data directory, with their quotes and blanks. Empty for a key
+  // of a file in another spelling. Version 0.1.0 kept its data where these say.
+  std::string literal_name;
+  std::string literal_data_dir;
   bool help = false;
   bool version = false;
 
@@ -119,11 +120,11 @@ struct FlagValues {
   // The given value, or else the default.
   std::string_view Get(std::string_view name) const;
   std::vector<std::string> GetList(std::string_view name) const;
-  std::string GetBefore(std::string_view name) const;
   // The flag as the user wrote it, for messages.
   std::string Shown(std::string_view name) const;
   // Sets `flag` to `value`, replacing an earlier one. InvalidArgument: the value does not fit.
   Status Set(const FlagSpec& flag, const std::string& shown, std::string_view value);
+  void NoteLiteral(std::string_view name, std::string_view text);
   // Adds one warning for each given flag that has no effect here.
   void WarnOfNoEffect();
 };
