@@ -4,7 +4,7 @@ if(CAIRN_RAFT_ONLY)
   cairn_library(base SOURCES ${sources})
   return()
 endif()
-cairn_library(base SOURCES ${sources} checksum.cc log.cc
+cairn_library(base SOURCES ${sources} checksum.cc fixed_words.cc log.cc
   DEPS absl::flat_hash_map absl::any_invocable absl::function_ref)
 # These need Boost, so of the installed libraries only those with TLS have them.
 if(CAIRN_SERVER OR CAIRN_TLS)
@@ -16,6 +16,6 @@ cairn_library(allocations SOURCES allocations.cc)
 
 cairn_test(base_test
   SOURCES bytes_test.cc check_test.cc checksum_test.cc duration_histogram_test.cc fields_test.cc
-    file_fields_test.cc file_kind_test.cc log_test.cc memory_pool_test.cc ordered_key_test.cc proto_test.cc
-    random_test.cc status_test.cc types_test.cc wire_test.cc
+    file_fields_test.cc file_kind_test.cc fixed_words_test.cc log_test.cc memory_pool_test.cc
+    ordered_key_test.cc proto_test.cc random_test.cc status_test.cc types_test.cc wire_test.cc
   DEPS cairn_base)

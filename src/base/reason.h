@@ -1,6 +1,7 @@
 // Reason: what went wrong, where a caller may need to tell it apart from other errors of the same
 // code. The module that makes the error chooses it; the services for clients turn it into the codes
-// and texts of their API.
+// and texts of their API. fixed_words.h says how a reason crosses a wire. Some formats hold the
+// numbers, so add new reasons at the end. A Status has room for 128.
 #pragma once
 
 #include <cstdint>
@@ -71,6 +72,32 @@ enum class Reason : uint8_t {
   kKeyNotFound,
   kNoSpace,  // the alarm of that name is on
   kCorrupt,  // likewise
+
+  // From a peer that refuses a connection.
+  kPeerHasNoData,
+  kDifferentClusters,
+
+  // From a shard. The call has had no effect.
+  kStaleRevision,
+  kKeyHeld,
+  kMustYield,
+  kKeysMoving,
+  kShardGone,
+
+  // From other kinds of store.
+  kBytesLost,  // of an object
+  kNotAVolume,
+
+  // From a connection.
+  kUnknownCa,    // the CA that we trust does not vouch for the other side
+  kTlsMismatch,  // any other refusal of a certificate, or only one side speaks TLS
+  kClosedByServer,
+
+  // S3's error codes of these names.
+  kS3AccessDenied,
+  kS3InvalidBucketState,
+  kS3NoSuchBucket,
+  kS3NotImplemented,
 };
 
 }  // namespace cairn

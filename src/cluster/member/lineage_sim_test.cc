@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "src/base/fixed_words.h"
 #include "src/cluster/member/trio_harness.h"
 #include "src/cluster/membership/lineage.h"
 #include "src/cluster/version/versions.h"
@@ -86,7 +87,7 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
     EXPECT_TRUE(members_[2]->replica().health().ok());
     EXPECT_NE(Identity(2), Identity(0));
     const auto refuses = [](const transport::PeerStats& peer) {
-      return peer.last_error.find(membership::kDifferentClusters) != std::string::npos;
+      return ReasonIn(peer.last_error) == Reason::kDifferentClusters;
     };
     EXPECT_TRUE(Until([&] { return std::ranges::all_of(processes_[2]->peer_stats(), refuses); }));
   }

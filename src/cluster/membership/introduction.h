@@ -16,9 +16,6 @@
 
 namespace cairn::membership {
 
-// The reason with which a process without data refuses the members that dial it.
-inline constexpr std::string_view kHasNoData = "the member runs, but has no data";
-
 // What a member with --initial-cluster-state=auto answers a transport::Applicant. It has asked the
 // leader since the applicant started, so a place was never used before.
 struct Offer {

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "src/base/file_fields.h"
+#include "src/base/fixed_words.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 
@@ -35,7 +36,7 @@ bool Conflict(const Lineage& a, const Lineage& b) {
 
 Status DifferentClusters(const Lineage& own, const Lineage& theirs) {
   return {StatusCode::kFailedPrecondition,
-          std::string(kDifferentClusters) + " (identities " + IdentityText(own) + " and " +
+          FixedWords(Reason::kDifferentClusters) + " (identities " + IdentityText(own) + " and " +
               IdentityText(theirs) +
               "): one was founded, restored or recovered without the other. Choose which data to "
               "keep; see docs/operating/repair.md#members-of-different-clusters"};

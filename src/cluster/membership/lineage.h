@@ -22,9 +22,7 @@ inline bool PredatesIdentity(const Lineage& lineage) {
 // Whether the two identities cannot have come about in one cluster.
 bool Conflict(const Lineage& a, const Lineage& b);
 
-// The refusal of a peer. Its message begins with kDifferentClusters.
-inline constexpr std::string_view kDifferentClusters =
-    "the two members hold data of different clusters";
+// The refusal of a peer.
 Status DifferentClusters(const Lineage& own, const Lineage& theirs);
 
 // The file `lineage` and its copy, in the folder of a member or witness.

@@ -6,9 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/fixed_words.h"
 #include "src/base/text.h"
-#include "src/cluster/membership/introduction.h"
-#include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/causes.h"
 #include "src/cluster/monitor/finding.h"
 #include "src/cluster/monitor/objects.h"
@@ -148,12 +147,13 @@ Finding Away(const Report& report, const Member& member) {
                             Span(member.unreached_seconds()) + Because(member)
                       : "The member " + member.name() + " has not taken part yet" + Because(member),
                   "Start the member, or check its machine and the network."};
-  if (member.reason().find(membership::kDifferentClusters) != std::string::npos) {
+  const Reason reason = ReasonIn(member.reason());
+  if (reason == Reason::kDifferentClusters) {
     finding.advice = "Delete nothing yet: either side may have the only copy of your data.";
     finding.page = "docs/operating/repair.md#members-of-different-clusters";
     return finding;
   }
-  const bool empty = down && member.reason().ends_with(membership::kHasNoData);
+  const bool empty = down && reason == Reason::kPeerHasNoData;
   if (empty) finding.advice = "Mount its disk.";
   if (!report.has_majority()) return finding;  // the members cannot be changed
   if (empty) {

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "src/base/fixed_words.h"
 #include "src/cluster/witness/pair_harness.h"
 
 namespace cairn::witness::witness_sim_test {
@@ -50,8 +51,7 @@ TEST_F(WitnessSimTest, ItStaysApartFromANewClusterWithTheSameIds) {
   world_.RunFor(seconds(20));
   EXPECT_TRUE(Leader().has_value());
   const auto refuses = [](const transport::PeerStats& peer) {
-    return !peer.connected &&
-           peer.last_error.find(membership::kDifferentClusters) != std::string::npos;
+    return !peer.connected && ReasonIn(peer.last_error) == Reason::kDifferentClusters;
   };
   EXPECT_TRUE(
       Until([&] { return std::ranges::count_if(witness()->transport().stats(), refuses) == 2; }));

@@ -369,18 +369,20 @@ Status Connection::WhyBroken() {
   const bool unknown = reason - SSL_AD_REASON_OFFSET == SSL_AD_CERTIFICATE_UNKNOWN;
   const std::string error = TakeError();
   if (!refusal_.reason.empty()) {
-    return {StatusCode::kUnauthenticated, "refused the certificate of \"" + refusal_.subject +
-                                              "\": " + refusal_.reason + "; " + refusal_.flag +
-                                              " decides"};
+    const bool by_ca = refusal_.flag.ends_with("trusted-ca-file");
+    return {StatusCode::kUnauthenticated, by_ca ? Reason::kUnknownCa : Reason::kTlsMismatch,
+            "refused the certificate of \"" + refusal_.subject + "\": " + refusal_.reason + "; " +
+                refusal_.flag + " decides"};
   }
   if (plain_) {
-    return {StatusCode::kUnavailable,
+    return {StatusCode::kUnavailable, Reason::kTlsMismatch,
             role_ == Role::kAccepts
                 ? "the other side speaks no TLS; this address needs https://"
                 : "the other side speaks no TLS; its address needs http://, or TLS must be on"};
   }
+  const bool missing = reason - SSL_AD_REASON_OFFSET == SSL_AD_CERTIFICATE_REQUIRED;
   return {
-      StatusCode::kUnavailable,
+      StatusCode::kUnavailable, blamed || missing ? Reason::kTlsMismatch : Reason::kNone,
       "TLS failed: " + error +
           (blamed ? "; the other side refuses our certificate, and its log says why" : "") +
           (unknown ? ". A cluster from `cairn init` admits one that was made by hand only after "

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/fixed_words.h"
 #include "src/base/log.h"
 
 namespace cairn::transport {
@@ -69,7 +70,7 @@ void IntroductionClient::OnData(std::string_view bytes) {
       return Failed(Status(StatusCode::kDataLoss, "the answer is malformed"));
     }
     if (answer.verdict != Verdict::kAccepted) {
-      return Failed(Status(StatusCode::kFailedPrecondition, "refused: " + answer.reason));
+      return Failed(WithReason({StatusCode::kFailedPrecondition, "refused: " + answer.reason}));
     }
     answered_ = true;
   }

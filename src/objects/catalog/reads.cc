@@ -63,7 +63,7 @@ Result<bool> MarkSomeLost(mvcc::Store& store, uint64_t bucket, int* next,
     const Result<Loss> loss = losses.Of(record.list(), {0, record.list().bytes()});
     if (!loss.ok()) return loss.status();
     if (loss->lost_bytes == 0) continue;
-    if (object.size() >= kFetchedInPlaceBytes) return Status(StatusCode::kDataLoss, kBytesAreLost);
+    if (object.size() >= kFetchedInPlaceBytes) return BytesAreLost();
     object.set_etag(std::string(kEtagDigits, '0'));
     object.set_modified(0);
   }
@@ -316,7 +316,7 @@ class CatalogRead {
     const uint64_t end = std::max(wanted.offset + wanted.length, inlined);
     const Result<Loss> loss = Losses(store_).Of(record.list(), {begin - inlined, end - begin});
     if (!loss.ok()) return loss.status();
-    if (loss->lost_bytes > 0) return {StatusCode::kDataLoss, kBytesAreLost};
+    if (loss->lost_bytes > 0) return BytesAreLost();
     // A mirror downloads what has no HEAD, and that must not break off in the middle.
     const uint64_t size = inlined + record.list().bytes();
     if (!head || loss->away_bytes < size || size >= kFetchedInPlaceBytes) return OkStatus();

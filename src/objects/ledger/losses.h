@@ -5,12 +5,15 @@
 #include <span>
 #include <vector>
 
+#include "src/base/fixed_words.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
 
 namespace cairn::objects {
 
-inline constexpr char kBytesAreLost[] = "bytes of an object are lost; see `cairn status`";
+inline Status BytesAreLost() {
+  return {StatusCode::kDataLoss, Reason::kBytesLost, FixedWords(Reason::kBytesLost)};
+}
 
 // Whether some extent has no good copy. It is cheap enough for each request.
 bool MayHaveLosses(const mvcc::Store& store);

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "src/base/fixed_words.h"
 #include "src/base/lifetime.h"
 #include "src/cluster/background/report.h"
 #include "src/objects/catalog/commands.h"
@@ -360,7 +361,7 @@ Result<std::string> DecodeOutcome(std::string_view fields) {
     return Status::OutcomeUnknown(StatusCode::kInternal, "a member's answer is malformed");
   if (status.ok()) return std::string(in.rest());
   const Reason reason = kTravellingReasons[position < kTravellingReasons.size() ? position : 0];
-  const Status error(status.code(), reason, status.message());
+  const Status error = WithReason({status.code(), reason, status.message()});
   return unknown ? Status::OutcomeUnknown(error) : error;
 }
 

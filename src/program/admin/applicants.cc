@@ -111,7 +111,7 @@ env::Routine<bool> Applicants::IsVacant(const std::vector<std::string>& peer_url
     const auto set = refused.Setter();
     transport::IntroductionClient asking(
         peers_, std::vector<env::Address>(1, address), [set](std::string_view) { set(false); },
-        [set](const Status& why) { set(why.message().ends_with(membership::kHasNoData)); });
+        [set](const Status& why) { set(why.reason() == Reason::kPeerHasNoData); });
     const bool vacant = co_await refused;
     co_await env::NextTurn(host_.executor());  // the client must not be destroyed within its call
     if (vacant) co_return true;

@@ -76,8 +76,7 @@ bool MayPassSoon(const Status& refusal) {
         Reason::kPeerUrlsExist, Reason::kNotLearner}) {
     if (etcd::IsEtcdError(why, reason)) return true;
   }
-  return why.code() == StatusCode::kUnavailable ||
-         why.message().find("cannot change now") != std::string::npos;
+  return why.code() == StatusCode::kUnavailable || refusal.reason() == Reason::kConfChangeRefused;
 }
 
 std::string InitialClusterWith(const membership::Cluster& cluster,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/fixed_words.h"
 #include "src/cluster/membership/introduction.h"
 
 namespace cairn::server {
@@ -48,7 +49,7 @@ bool Vacancy::OnHello(transport::Incoming& from, const transport::Hello& hello) 
     }
   }
   answer.verdict = transport::Verdict::kNoClusterYet;
-  answer.reason = membership::kHasNoData;
+  answer.reason = FixedWords(Reason::kPeerHasNoData);
   from.Refuse(answer);
   Drop(from);
   return false;

@@ -142,7 +142,7 @@ class HostLogin {
     while (!answer) real_.loop().RunTurn(env::seconds(1));
     if (answer->ok()) return **answer;
     const Status why = answer->status();
-    const bool distrusted = why.message().find("--cacert") != std::string::npos;
+    const bool distrusted = why.reason() == Reason::kUnknownCa;
     return Status(
         why.code() == StatusCode::kInvalidArgument ? StatusCode::kUnauthenticated : why.code(),
         host().text + ": " + why.message() +

@@ -220,7 +220,7 @@ class S3Import {
     s3::ClientRequest create = target.For("PUT", "", {});
     create.headers.emplace_back(s3::kImportTime, s3::XmlTime(created_.at(target.bucket)));
     const Status made = target_->Call(std::move(create)).status();
-    if (!made.message().ends_with("(InvalidBucketState)")) return made;
+    if (made.reason() != Reason::kS3InvalidBucketState) return made;
     return Invalid("it exists here, and does not come from " + url_ +
                    "; remove it, or name the other buckets");
   }

@@ -144,7 +144,7 @@ class ImportPass {
   Status CheckRights(const ListedVersion& version) const {
     for (const std::string name : {"tagging", "retention", "legal-hold"}) {
       const Status s = source_.client.Call(source_.For("GET", version, {{name, ""}})).status();
-      if (s.message().ends_with("(AccessDenied)"))
+      if (s.reason() == Reason::kS3AccessDenied)
         return {s.code(), "the source's access key may not read the " + name + " of objects"};
       if (!source_.versioned) break;
     }

@@ -81,8 +81,7 @@ Result<std::string> Side::Setting(const std::string& name) const {
   const auto answer = client.Call(For("GET", "", {{name, ""}}));
   if (answer.ok()) return answer->body;
   const Status why = answer.status();
-  if (why.code() != StatusCode::kNotFound && !why.message().ends_with("(NotImplemented)"))
-    return why;
+  if (why.code() != StatusCode::kNotFound && why.reason() != Reason::kS3NotImplemented) return why;
   return std::string();
 }
 
@@ -122,7 +121,7 @@ Result<VersionDetails> Side::Describe(const ListedVersion& version) const {
   const bool counts_tags = word("server") == "MINIO" || word("server") == "CAIRN";
   if (counts_tags && !head->Header("x-amz-tagging-count")) return details;
   const auto tagging = XmlOf(client.Call(For("GET", version, {{"tagging", ""}})), "Tagging");
-  if (tagging.status().message().ends_with("(NotImplemented)")) return details;
+  if (tagging.status().reason() == Reason::kS3NotImplemented) return details;
   if (!tagging.ok()) return tagging.status();
   for (const s3::XmlElement& set : tagging->children) {
     for (const s3::XmlElement& tag : set.children)

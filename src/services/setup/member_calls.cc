@@ -11,19 +11,14 @@ namespace cairn::setup {
 namespace {
 
 std::optional<Status> LastingError(const Status& why) {
-  // A new member has not agreed on its version yet, or another machine is just joining.
+  // Another machine is just joining.
   const bool early = why.code() == StatusCode::kFailedPrecondition &&
-                     (why.message().starts_with("not all members") ||
-                      why.message().find("cannot change now") != std::string::npos ||
+                     (why.reason() == Reason::kConfChangeRefused ||
                       etcd::IsEtcdError(why, Reason::kNotEnoughStarted));
   if (early || why.code() == StatusCode::kUnavailable ||
       why.code() == StatusCode::kDeadlineExceeded)
     return std::nullopt;
   return why;
-}
-
-bool IsDoneAlready(const Result<std::string>& answer) {
-  return answer.ok() || answer.status().message().ends_with("already exists");
 }
 
 }  // namespace
@@ -83,7 +78,7 @@ Status MemberCalls::CloseCluster() {
   user.set_name("root");
   user.mutable_options()->set_no_password(true);
   Result<std::string> done = Ask("/etcdserverpb.Auth/UserAdd", user.SerializeAsString());
-  if (!IsDoneAlready(done)) return done.status();
+  if (!done.ok() && !etcd::IsEtcdError(done.status(), Reason::kUserExists)) return done.status();
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user("root");
   grant.set_role("root");
@@ -127,7 +122,7 @@ Result<MemberCalls::Others> MemberCalls::AddMember(const std::string& name,
   etcdserverpb::MemberAddRequest add;
   add.add_peerurls(peer_url);
   const auto done = Ask("/etcdserverpb.Cluster/MemberAdd", add.SerializeAsString());
-  if (IsDoneAlready(done)) return others;
+  if (done.ok() || etcd::IsEtcdError(done.status(), Reason::kPeerUrlsExist)) return others;
   return Invalid(
       "the cluster takes no member now: " + done.status().message() +
       ". Start or remove each member that `cairn status` misses, and repeat this command");

@@ -522,7 +522,7 @@ void GrpcClient::OnGoaway(uint32_t last_stream, uint32_t error, std::string_view
 
 void GrpcClient::OnClosed(const Status& why) {
   if (closed()) return;
-  Fail(Status(StatusCode::kUnavailable,
+  Fail(Status(StatusCode::kUnavailable, why.reason(),
               why.ok() ? "the server closed the connection" : why.message()));
 }
 
@@ -533,9 +533,8 @@ void GrpcClient::Fail(const Status& why) {
   const auto calls = static_cast<uint32_t>(calls_.size());
   for (uint32_t i = 0; i < calls; ++i) {
     if (!calls_[i].live) continue;
-    EndCall(i, calls_[i].stream != 0
-                   ? Status::OutcomeUnknown(StatusCode::kUnavailable, why.message())
-                   : Status(StatusCode::kUnavailable, why.message()));
+    const Status broken(StatusCode::kUnavailable, why.reason(), why.message());
+    EndCall(i, calls_[i].stream != 0 ? Status::OutcomeUnknown(broken) : broken);
   }
   if (on_closed_) on_closed_(why);
 }

@@ -65,7 +65,8 @@ void Http1Client::OnData(std::string_view bytes) {
 
 void Http1Client::OnClosed(const Status& why) {
   if (why.ok() && reader_.unsized()) return Finish(OkStatus());
-  Finish({StatusCode::kUnavailable, why.ok() ? std::string(kClosedByServer) : why.message()});
+  Finish({StatusCode::kUnavailable, why.ok() ? Reason::kClosedByServer : why.reason(),
+          why.ok() ? "it has closed the connection" : why.message()});
 }
 
 void Http1Client::Finish(const Status& outcome, bool keeps_connection) {

@@ -21,7 +21,6 @@ class Http1Client final : private env::StreamHandler {
   // Ok: reader() has the whole answer. Unavailable: the connection has ended. Unknown: the answer is
   // not HTTP. ResourceExhausted: it is too large. DeadlineExceeded: see CloseAfter.
   using Done = absl::AnyInvocable<void(const Status&)>;
-  static constexpr std::string_view kClosedByServer = "it has closed the connection";
 
   struct Request {
     std::string bytes;  // the head, and a body that is at hand

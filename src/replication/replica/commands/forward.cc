@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "src/base/fixed_words.h"
 #include "src/base/wire.h"
 #include "src/replication/replica/command_tag.h"
 
@@ -122,7 +123,7 @@ Result<ConfRefused> DecodeConfRefused(const SharedBytes& payload) {
   ReadHead(r, &refused);
   refused.sequence = r.Varint();
   const uint8_t code = r.U8();
-  refused.why = Status(static_cast<StatusCode>(code), std::string(r.String()));
+  refused.why = WithReason({static_cast<StatusCode>(code), std::string(r.String())});
   if (!r.done() || code == 0 || code > static_cast<uint8_t>(StatusCode::kUnauthenticated)) {
     return Status(StatusCode::kInvalidArgument, "malformed conf-refused frame");
   }

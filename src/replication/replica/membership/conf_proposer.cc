@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "src/base/fixed_words.h"
 #include "src/base/mutation.h"
 #include "src/replication/replica/command_tag.h"
 
@@ -36,7 +37,7 @@ raft::Transition TransitionOf(const std::vector<raft::ConfChange>& changes,
 
 Status CannotChangeMembers(std::string_view why) {
   return {StatusCode::kFailedPrecondition, Reason::kConfChangeRefused,
-          "the members cannot change now: " + std::string(why)};
+          FixedWords(Reason::kConfChangeRefused) + ": " + std::string(why)};
 }
 
 Result<raft::EntryId> ConfProposer::Propose(const SharedBytes& command) {

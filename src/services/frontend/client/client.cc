@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "src/base/fixed_words.h"
 #include "src/env/timer.h"
 #include "src/net/http/client/client.h"
 #include "src/services/frontend/command.h"
@@ -84,7 +85,7 @@ class Client::Channel final : private http::UnaryReceiver {
     void OnReply(uint64_t, const Status& status, std::string_view message) override {
       Client::OnReply last = std::move(done);  // it destroys this call
       last(status.ok() ? Result<std::string>(std::string(message))
-                       : frontend::WithClientFlags(status));
+                       : frontend::WithClientFlags(WithReason(status)));
     }
     Client::OnMessage on_message;
     Client::OnReply done;

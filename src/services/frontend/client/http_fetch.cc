@@ -47,11 +47,11 @@ void HttpFetch::Finish(const Status& outcome) {
   client_.Close();
   if (outcome.ok()) return std::exchange(done_, nullptr)(std::move(client_.reader().answer()));
   std::string why = outcome.message();
-  if (why == http::Http1Client::kClosedByServer) why = "the server closed the connection";
+  if (outcome.reason() == Reason::kClosedByServer) why = "the server closed the connection";
   if (outcome.code() == StatusCode::kDeadlineExceeded) why = "the server did not answer in time";
   if (outcome.code() == StatusCode::kResourceExhausted) why = "the server's answer is too large";
   if (outcome.code() == StatusCode::kUnknown) why = "the server's answer is not HTTP";
-  std::exchange(done_, nullptr)(Status(outcome.code(), std::move(why)));
+  std::exchange(done_, nullptr)(Status(outcome.code(), outcome.reason(), std::move(why)));
 }
 
 }  // namespace cairn::client

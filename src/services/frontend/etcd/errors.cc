@@ -108,9 +108,10 @@ Status EtcdError(Reason reason) {
 
 Status ToEtcdError(const Status& why) {
   if (why.reason() == Reason::kNone) return why;
-  // etcd has no such error, so this is our own text.
+  // If etcd has no such error, the text is our own. A leader's refusal arrives with the prefix.
+  const std::string prefix = why.message().starts_with("etcdserver: ") ? "" : "etcdserver: ";
   Status told = Find(why.reason()) != nullptr ? EtcdError(why.reason())
-                                              : Status(why.code(), "etcdserver: " + why.message());
+                                              : Status(why.code(), prefix + why.message());
   return why.outcome_unknown() ? Status::OutcomeUnknown(std::move(told)) : told;
 }
 

@@ -20,6 +20,12 @@ TEST(EtcdErrors, WhatEtcdDoesNotKnowIsToldInOurWords) {
             Status(StatusCode::kFailedPrecondition, "etcdserver: not now"));
 }
 
+TEST(EtcdErrors, ALeadersRefusalGetsNoSecondPrefix) {
+  const StatusCode code = StatusCode::kFailedPrecondition;
+  EXPECT_EQ(ToEtcdError({code, Reason::kConfChangeRefused, "etcdserver: not now"}),
+            Status(code, "etcdserver: not now"));
+}
+
 TEST(EtcdErrors, AFailureStaysAsItIs) {
   const Status disk(StatusCode::kDataLoss, "a block is damaged");
   EXPECT_EQ(ToEtcdError(disk), disk);

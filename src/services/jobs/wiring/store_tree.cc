@@ -42,7 +42,8 @@ Result<s3::ClientAnswer> StoreTree::Call(const char* method, const std::string& 
       gateway_.Call({method, path.substr(path.find('/') + 1), std::move(query), std::move(headers)},
                     {body.size(), s3::Hash(s3::Algorithm::kSha256, body), read});
   if (answer.ok()) return answer;
-  return Status(answer.status().code(), path + ": " + answer.status().message());
+  const Status why = answer.status();
+  return Status(why.code(), why.reason(), path + ": " + why.message());
 }
 
 Result<std::vector<InputTree::Entry>> StoreTree::Keys(const std::string& prefix, Extent extent) {
@@ -63,7 +64,7 @@ Status StoreTree::VisitKeys(const std::string& prefix, Extent extent,
     if (!next.empty()) query.emplace_back("continuation-token", next);
     const auto page =
         XmlOf(Call("GET", "s3://" + name.bucket, std::move(query)), "ListBucketResult");
-    if (page.status().message().ends_with("(NoSuchBucket)"))
+    if (page.status().reason() == Reason::kS3NoSuchBucket)
       return {StatusCode::kNotFound, page.status().message()};
     if (!page.ok()) return page.status();
     for (const s3::XmlElement& item : page->children) {

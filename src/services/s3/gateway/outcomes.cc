@@ -2,8 +2,6 @@
 
 #include <string>
 
-#include "src/objects/ledger/losses.h"
-
 namespace cairn::s3 {
 namespace {
 
@@ -102,7 +100,7 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
 
 Error ErrorOfStore(const Status& status) {
   using enum ErrorCode;
-  if (status.message() == objects::kBytesAreLost) return ErrorOfBytes(status);
+  if (status.reason() == Reason::kBytesLost) return ErrorOfBytes(status);
   if (status.outcome_unknown()) {
     return {kServiceUnavailable, "the write may or may not take effect: " + status.message()};
   }

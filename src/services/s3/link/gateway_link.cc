@@ -203,7 +203,7 @@ Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const Reque
     if (passes) return Status(error.code(), gateway + " does not serve: " + error.message());
     if (error.code() != StatusCode::kFailedPrecondition) return error;
     in_doubt_ = doubted;
-    return Status(error.code(), gateway + " refuses: " + error.message());
+    return Status(error.code(), error.reason(), gateway + " refuses: " + error.message());
   }
   return route.status();
 }
@@ -293,6 +293,13 @@ bool LinkToS3::RefusesKey(const ClientAnswer& answer) {
          code == "InvalidAccessKeyId";
 }
 
+Reason ReasonOfCode(std::string_view code) {
+  if (code == "AccessDenied") return Reason::kS3AccessDenied;
+  if (code == "InvalidBucketState") return Reason::kS3InvalidBucketState;
+  if (code == "NoSuchBucket") return Reason::kS3NoSuchBucket;
+  return code == "NotImplemented" ? Reason::kS3NotImplemented : Reason::kNone;
+}
+
 // Unavailable if the request should be repeated.
 Status LinkToS3::ErrorOf(const Result<ClientAnswer>& answer) const {
   const char* const doubt = options_.foreign
@@ -309,7 +316,8 @@ Status LinkToS3::ErrorOf(const Result<ClientAnswer>& answer) const {
   const bool passes = (status >= 500 && status != 501) || status == 408 || name == "RequestTimeout";
   const StatusCode code = passes ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition;
   if (!error.name.empty())
-    return {code, std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
+    return {code, ReasonOfCode(name),
+            std::string(error.TextOf("Message").value_or("")) + " (" + name + ")"};
   if (status == 407) return {code, "the proxy wants a login; write http://USER:PASSWORD@HOST:PORT"};
   return {code, "it answers with status " + std::to_string(status) + doubt};
 }

@@ -70,7 +70,8 @@ Result<ClientAnswer> HttpLink::Send(const client::WebUrl& to, const std::optiona
   if (outcome.code() != StatusCode::kUnavailable) return outcome;
   if (IsUnsizedError()) return std::move(client_.reader().answer());
   if (!proxy_) return outcome;
-  return Status(outcome.code(), outcome.message() + " (through " + proxy_->url.text + ")");
+  return Status(outcome.code(), outcome.reason(),
+                outcome.message() + " (through " + proxy_->url.text + ")");
 }
 
 Status HttpLink::AwaitAnswer(env::Duration timeout) {
@@ -89,9 +90,9 @@ Status HttpLink::Explain(const Status& outcome) const {
   if (outcome.code() != StatusCode::kUnavailable)
     return {StatusCode::kUnknown, "its answer is not HTTP, or too large"};
   std::string reason = outcome.message();
-  const bool distrusted =
-      absl::StrReplaceAll({{"--trusted-ca-file", "AWS_CA_BUNDLE"}}, &reason) > 0;
-  if (distrusted && options_.foreign && !dialer_->options().ca_file.empty())
+  absl::StrReplaceAll({{"--trusted-ca-file", "AWS_CA_BUNDLE"}}, &reason);
+  if (outcome.reason() == Reason::kUnknownCa && options_.foreign &&
+      !dialer_->options().ca_file.empty())
     reason += "; if client.sh has set that to the cluster's own CA, unset it";
   return {StatusCode::kUnavailable, reason};
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/fixed_words.h"
+
 namespace cairn::sharding {
 namespace {
 
@@ -11,15 +13,16 @@ constexpr size_t kMessageOverhead = 16;
 
 }  // namespace
 
-// Members of different releases exchange these numbers, so new reasons must go to the end.
+// Members of different releases exchange these numbers, up to this one. Later reasons are
+// read from their fixed words.
 static_assert(static_cast<int>(Reason::kCorrupt) == 50);
 
 Status ReadStatus(WireReader& body) {
   const auto code = std::min(static_cast<StatusCode>(body.U8()), StatusCode::kUnauthenticated);
   const auto reason = static_cast<Reason>(body.U8());
   const bool unknown = body.U8() != 0;
-  Status status(code, reason <= Reason::kCorrupt ? reason : Reason::kOther,
-                std::string(body.rest()));
+  Status status = WithReason(
+      {code, reason <= Reason::kCorrupt ? reason : Reason::kOther, std::string(body.rest())});
   return unknown ? Status::OutcomeUnknown(std::move(status)) : status;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "src/base/fixed_words.h"
 #include "src/base/slots.h"
 #include "src/cluster/member/host_view.h"
 #include "src/replication/replica/errors.h"
@@ -31,10 +32,12 @@ uint64_t TimeoutMs(env::Time deadline, env::Time now) {
 }  // namespace
 
 Status GroupGone() {
-  return {StatusCode::kUnavailable, Reason::kOther, "this part of the store has been removed"};
+  return {StatusCode::kUnavailable, Reason::kShardGone, FixedWords(Reason::kShardGone)};
 }
 
-bool IsGroupGone(const Status& status) { return !status.ok() && status == GroupGone(); }
+bool IsGroupGone(const Status& status) {
+  return status.reason() == Reason::kShardGone && !status.outcome_unknown();
+}
 
 class Caller::Outgoing final : public CallLink {
  public:

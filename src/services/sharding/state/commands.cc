@@ -3,6 +3,7 @@
 #include <array>
 #include <memory>
 
+#include "src/base/fixed_words.h"
 #include "src/base/proto.h"
 #include "src/services/etcd/state/guard.h"
 #include "src/services/etcd/state/requests.h"
@@ -13,13 +14,9 @@
 namespace cairn::sharding {
 namespace {
 
-// In the order of Refusal, from kStale on. The Reason of a status is for errors that clients see.
-constexpr std::array<std::string_view, 4> kRefusalTexts = {
-    "the command's revision is no longer valid",
-    "a transaction over shards holds a key of the command",
-    "the transaction over shards must begin again",
-    "the keys are moving to another shard",
-};
+// In the order of Refusal, from kStale on.
+constexpr std::array kRefusalReasons = {Reason::kStaleRevision, Reason::kKeyHeld,
+                                        Reason::kMustYield, Reason::kKeysMoving};
 
 void AppendLeases(const etcd::TxnRequest& txn, std::vector<int64_t>* to) {
   for (const auto* branch : {&txn.success, &txn.failure}) {
@@ -36,14 +33,14 @@ void AppendLeases(const etcd::TxnRequest& txn, std::vector<int64_t>* to) {
 }  // namespace
 
 Status Refuse(Refusal refusal) {
-  return {StatusCode::kUnavailable, Reason::kOther,
-          std::string(kRefusalTexts.at(static_cast<size_t>(refusal) - 1))};
+  const Reason reason = kRefusalReasons.at(static_cast<size_t>(refusal) - 1);
+  return {StatusCode::kUnavailable, reason, FixedWords(reason)};
 }
 
 Refusal RefusalOf(const Status& status) {
   if (status.code() != StatusCode::kUnavailable || status.outcome_unknown()) return Refusal::kNone;
-  for (size_t i = 0; i < kRefusalTexts.size(); ++i) {
-    if (status.message() == kRefusalTexts[i]) return static_cast<Refusal>(i + 1);
+  for (size_t i = 0; i < kRefusalReasons.size(); ++i) {
+    if (status.reason() == kRefusalReasons[i]) return static_cast<Refusal>(i + 1);
   }
   return Refusal::kNone;
 }

@@ -280,8 +280,8 @@ void Channel::OnEnd(const Status& status) {
     return;
   }
   // Members that are down are waited for. Waiting would not mend a link with wrong settings of TLS.
-  const bool wrong = !ever_answered_ && (text.find("certificate") != std::string::npos ||
-                                         text.find("no TLS") != std::string::npos);
+  const bool wrong = !ever_answered_ && (status.reason() == Reason::kUnknownCa ||
+                                         status.reason() == Reason::kTlsMismatch);
   Leave({StatusCode::kUnavailable, status.ok() ? "the stream has ended" : text},
         wrong ? Break::kRefusal : Break::kPassing);
 }

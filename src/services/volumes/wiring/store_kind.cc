@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/fixed_words.h"
 #include "src/base/quoted.h"
 #include "src/services/router/etcd_front_end.h"
 #include "src/services/volumes/api/volume_api.h"
@@ -42,7 +43,7 @@ class ServedVolume {
 void RefuseCalls(etcd::StoreApi& store) {
   const auto refusal = [&group = store.group()] {
     return Status(StatusCode::kFailedPrecondition,
-                  "the store " + Quoted(group.name()) + " is not a volume; see `cairn volume ls`");
+                  "the store " + Quoted(group.name()) + " " + FixedWords(Reason::kNotAVolume));
   };
   store.site().HandleStream(std::string(kSessionPath),
                             [refusal](const http::CallInfo&, http::StreamCall call) {

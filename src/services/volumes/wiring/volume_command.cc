@@ -432,7 +432,7 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   if (Status s = database.Lock(); !s.ok()) return SayOutcome(s);
   VolumeClient volume(real, options, name);
   Status status = volume.Check(flags);
-  if (status.message().find(" is not a volume") != std::string::npos) {
+  if (status.reason() == Reason::kNotAVolume) {
     return SayOutcome(
         Status(status.code(), "a store has the name " + Quoted(name) +
                                   "; choose another with `cairn volume import FILE NAME`"));
