@@ -5,7 +5,7 @@
 
 #include "fuzz/target.h"
 #include "src/base/check.h"
-#include "src/services/s3/protocol/dispatch.h"
+#include "src/services/s3/gateway/dispatch.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/form.h"
 #include "src/services/s3/protocol/limits.h"

@@ -4,3 +4,4 @@ list(APPEND libraries cairn_objects_chain cairn_objects_token cairn_s3_form cair
 list(APPEND whole_libraries cairn_s3_gateway)
 cairn_fuzzed_files(policy objects/catalog/policy.cc services/s3/gateway/policy_document.cc
   services/s3/gateway/policy_fit.cc services/s3/gateway/records.cc objects/catalog/versions.cc)
+cairn_fuzzed_files(dispatch services/s3/gateway/dispatch.cc)

@@ -354,9 +354,9 @@ class Rights(unittest.TestCase):
         return {200: OK, 503: "UNAVAILABLE"}.get(answer.status, f"{answer.status} {answer.body[:200]}")
 
     def test_s3(self):
-        rows = declared("src/services/s3/protocol/dispatch.cc",
-                        r'\{"(\w+)",\s+"(\w*)"(?:,\s+Resource::k(\w+))?(?:,\s+"(.*?)")?', "kOperationRows =", r"\n\}")
-        forms = {name: S3_FORMS.get(name, rest) for name, *rest in rows}
+        rows = declared("src/services/s3/gateway/operation_table.h",
+                        r'\{"(\w+)",\s+\{(?:"(\w+)", k(\w+))?(?:, "(.*?)")?\}', "kOperationRows =", r"\n\}")
+        forms = {name: S3_FORMS.get(name, rest) for name, *rest in rows if name != "Other"}
         root = self.cluster.client(key=self.root.key)
         root.put("data").ok()
         root.put("data/a/kept").ok()

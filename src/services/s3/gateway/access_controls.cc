@@ -70,7 +70,7 @@ env::Routine<> GetAccessBlock(Call& call) {
 }
 
 env::Routine<> ChangeAccessBlock(Call& call) {
-  const bool puts = call.operation() == Operation::kPutPublicAccessBlock;
+  const bool puts = call.operation() == OperationNamed("PutPublicAccessBlock");
   catalogpb::Write write = call.NewWrite();
   const auto parse = [&write](const XmlElement& root) {
     return ReadAccessBlock(root, write.mutable_set_access_block());
@@ -101,7 +101,7 @@ env::Routine<> GetOwnership(Call& call) {
 }
 
 env::Routine<> ChangeOwnership(Call& call) {
-  const bool puts = call.operation() == Operation::kPutBucketOwnershipControls;
+  const bool puts = call.operation() == OperationNamed("PutBucketOwnershipControls");
   Ownership::Rule rule = Ownership::Unset;
   const auto parse = [&rule](const XmlElement& root) { return ReadOwnership(root, &rule); };
   if (puts) co_await ReadXml(call, "OwnershipControls", parse);

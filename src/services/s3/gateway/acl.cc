@@ -45,7 +45,7 @@ MaybeError CheckPolicy(std::string_view document, std::string_view account, bool
 }  // namespace
 
 env::Routine<> GetAcl(Call& call) {
-  const auto find = call.operation() == Operation::kGetObjectAcl ? ReadHead : ReadBucket;
+  const auto find = call.operation() == OperationNamed("GetObjectAcl") ? ReadHead : ReadBucket;
   const catalogpb::ReadReply reply = co_await find(call);
   XmlWriter xml("AccessControlPolicy");
   AddAccount("Owner", reply.account(), xml);
@@ -65,7 +65,7 @@ env::Routine<> PutAcl(Call& call) {
     return MaybeError();
   };
   co_await ReadDocument(call, keep);
-  const auto find = call.operation() == Operation::kPutObjectAcl ? ReadHead : ReadBucket;
+  const auto find = call.operation() == OperationNamed("PutObjectAcl") ? ReadHead : ReadBucket;
   const catalogpb::ReadReply reply = co_await find(call);
   bool publishes = false;
   // Dispatch has refused any other value of the header.

@@ -30,6 +30,12 @@ auto MoveInto(const env::Future<Reply>& future) {
   return [set = future.Setter()](Reply& reply) { set(std::move(reply)); };
 }
 
+void RunOperation(Call& call) {
+  const auto& handler = RowOf(call.operation()).handler;
+  if (const auto* plain = std::get_if<void (*)(Call&)>(&handler)) return (*plain)(call);
+  call.Run(std::get<env::Routine<> (*)(Call&)>(handler)(call));
+}
+
 }  // namespace
 
 http::AnswerFields& BeginFields(GatewayContext& context, std::string_view request_id) {
@@ -73,7 +79,7 @@ void Call::Begin() {
   for_sts_ = IsForSts(request_);
   if (for_sts_) return ServeSts(*this);
   if (IsForm(request_)) {
-    operation_ = static_cast<size_t>(Operation::kPostObject);
+    operation_ = OperationNamed("PostObject");
     return PostObject(*this);
   }
   DescribeCaller(request_, context_.options, &caller_);
@@ -221,14 +227,14 @@ bool Call::Choose() {
     Fail(*error);
     return false;
   }
-  operation_ = static_cast<size_t>(chosen);
+  operation_ = chosen;
   if (audit::Wants(audit::Kind::kRefusal)) {
     if (const auto source = request_.Header("x-amz-copy-source"))
       audited_.request = JsonObject().Text("source", *source).End();
     if (const auto id = request_.Query("versionId"))
       audited_.request = JsonObject().Text("version", *id).End();
   }
-  action_ = ActionOf(chosen);
+  action_ = RowOf(chosen).action;
   caller_.set_continues_upload(action_ == catalogpb::Action::PutObject &&
                                request_.Query("uploadId"));
   if (const auto owner = request_.Header("x-amz-expected-bucket-owner"))
@@ -319,8 +325,9 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
         }));
   }
   if (audit::Wants(audit::Kind::kChange) && !write.events().has_listen()) {
-    audited_.changes = (request_.key.empty() && operation() != Operation::kDeleteObjects) ||
-                       operation() == Operation::kPutObjectLegalHold ||
+    const OperationRow& row = RowOf(operation_);
+    audited_.changes = (request_.key.empty() && !row.Has(kAuditedAsAccess)) ||
+                       row.Has(kAuditedAsChange) ||
                        request_.Header("x-amz-bypass-governance-retention").has_value();
     // The policy itself may have a secret, in a condition.
     if (write.has_set_policy())
@@ -386,7 +393,7 @@ void Call::End(int status) {
   ended_ = true;
   Audit(request_.key, status, audited_.error);
   --context_.totals.requests_in_flight;
-  GatewayStats::Operation& counts = context_.counts[operation_];
+  GatewayStats::Operation& counts = context_.counts[static_cast<size_t>(operation_)];
   ++counts.answers[status];
   // 501 answers a request for a missing feature. Probes of the health get 503 during each start.
   const bool failed = status >= 500 && status != 501;
@@ -398,7 +405,7 @@ void Call::End(int status) {
     if (failed) ++requests.failed;
     return;  // another service may hold its answers on purpose, so their time says nothing
   }
-  if (operation() == Operation::kListenBucketNotification) return;  // its client chooses its time
+  if (RowOf(operation_).Has(kUntimed)) return;
   counts.time.Observe(context_.executor.Now() - began_);
 }
 
@@ -406,7 +413,8 @@ void Call::Audit(std::string_view key, int status, std::string_view error) const
   if (!audit::Wants(audit::Kind::kRefusal)) return;
   const OwnPath* const own = request_.bucket == "_cairn" ? FindOwnPath() : nullptr;
   if (request_.bucket == "_cairn" && own == nullptr) return;
-  const std::string_view name = operation_ < kOperations ? NameOf(operation()) : audited_.method;
+  const std::string_view name =
+      operation_ != kNoOperation ? RowOf(operation_).name : audited_.method;
   const bool changes = own != nullptr ? name != "GET" : audited_.changes;
   // It may have taken effect without a good answer. But no stranger may cause such a line.
   const bool counts = status < 300 || (status >= kBrokenOff && !audited_.access_key.empty());

@@ -50,7 +50,7 @@ class Call final : public http::AnswerMaker {
   GatewayContext& context() { return context_; }
   http::Exchange& exchange() { return exchange_; }
   const Request& request() const { return request_; }
-  Operation operation() const { return static_cast<Operation>(operation_); }
+  Operation operation() const { return operation_; }
   bool ended() const { return ended_; }
   Payload TakePayload() { return std::move(payload_); }
 
@@ -180,7 +180,7 @@ class Call final : public http::AnswerMaker {
   Payload payload_;
   NamedValues cors_fields_;
   std::unique_ptr<catalogpb::Write> extras_;  // from the headers of locks and imports, if any
-  size_t operation_ = kOperations;
+  Operation operation_ = kNoOperation;
   bool ended_ = false;
   bool for_sts_ = false;
   // For the audit log. These are copies, because a call that is broken off has no views.

@@ -12,10 +12,10 @@
 #include "src/env/log_limit.h"
 #include "src/net/http/exchange.h"
 #include "src/objects/chain/extents.h"
+#include "src/services/s3/gateway/dispatch.h"
 #include "src/services/s3/gateway/gateway.h"
 #include "src/services/s3/gateway/hash_queue.h"
 #include "src/services/s3/gateway/transfers.h"
-#include "src/services/s3/protocol/dispatch.h"
 #include "src/services/s3/protocol/signature.h"
 
 namespace cairn::s3 {
@@ -47,8 +47,7 @@ struct GatewayContext {
   size_t event_streams = 0;
   bool stopping = false;  // streams end, because they would never finish
 
-  // By operation. The last one has the requests that ended before theirs was known.
-  std::array<GatewayStats::Operation, kOperations + 1> counts = {};
+  std::array<GatewayStats::Operation, kOperationRows.size()> counts = {};  // by Operation
   GatewayStats totals = {};  // without operations and connections
   env::LogLimit log_limit = {};
   Lifetime lifetime = {};

@@ -157,7 +157,7 @@ env::Routine<Status> Rewrite(GatewayContext& context, const catalogpb::ReadReply
 
 void AnswerCopied(Call& call, const catalogpb::ReadReply& found, const CopyHashes& hashes,
                   const catalogpb::WriteReply& reply) {
-  const bool part = call.operation() == Operation::kUploadPartCopy;
+  const bool part = call.operation() == OperationNamed("UploadPartCopy");
   XmlWriter xml(part ? "CopyPartResult" : "CopyObjectResult");
   xml.Text("LastModified", XmlTime(part ? reply.modified() : reply.object().modified()));
   xml.Text("ETag", QuotedEtag(hashes.etag));
@@ -231,7 +231,7 @@ MaybeError OrderCopy(const Call& call, CopyOrder* order) {
     if (auto error = ReadVersion(source.version, get)) return error;
   }
   order->target = call.NewWrite();
-  const bool part = call.operation() == Operation::kUploadPartCopy;
+  const bool part = call.operation() == OperationNamed("UploadPartCopy");
   return part ? OrderPartCopy(request, order) : OrderObjectCopy(request, order);
 }
 

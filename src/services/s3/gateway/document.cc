@@ -62,13 +62,13 @@ class DocumentReader final : public Progress {
 }  // namespace
 
 env::Future<> ReadDocument(Call& call, absl::AnyInvocable<MaybeError(std::string_view)> parse) {
-  const bool completes = call.operation() == Operation::kCompleteMultipartUpload;
+  const bool completes = call.operation() == OperationNamed("CompleteMultipartUpload");
   const BodyKind kind = completes ? BodyKind::kCompletion : BodyKind::kXml;
   env::Future<> parsed;
   BodyPlan plan;
   if (auto error = PlanBody(call.request(), call.TakePayload(), kind, &plan)) {
     call.Fail(*error);
-  } else if (call.operation() == Operation::kDeleteObjects && plan.md5.empty() &&
+  } else if (call.operation() == OperationNamed("DeleteObjects") && plan.md5.empty() &&
              !plan.checksum_given()) {
     call.Fail(ErrorCode::kInvalidRequest,
               "DeleteObjects needs Content-MD5 or an x-amz-checksum header");

@@ -28,7 +28,7 @@ MaybeError ReadEncryptionRule(const XmlElement& root) {
 }  // namespace
 
 MaybeError CheckEncryption(const Request& request, Operation operation, objects::Session& session) {
-  const bool asks = operation == Operation::kPutBucketEncryption ||
+  const bool asks = operation == OperationNamed("PutBucketEncryption") ||
                     !request.Header(kEncryptionHeader).value_or("").empty();
   if (!asks || session.keyring() != nullptr) return std::nullopt;
   if (!session.is_plain())

@@ -10,7 +10,4 @@ namespace cairn::s3 {
 MaybeError CheckEncryption(const Request& request, Operation operation, objects::Session& session);
 void AddEncryptionField(const catalogpb::Object& object, http::AnswerFields& fields);
 
-env::Routine<> GetBucketEncryption(Call& call);
-env::Routine<> PutBucketEncryption(Call& call);
-
 }  // namespace cairn::s3

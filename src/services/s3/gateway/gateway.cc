@@ -37,10 +37,8 @@ class ServingGateway final : public Gateway, http::ExchangeHandler {
                 [this] { return context_.options.applies_lifecycle; }),
         server_(http::NewExchangeServer(env, ServerOptionsOf(options), this)) {
     context_.server = server_.get();
-    for (size_t i = 0; i < kOperations; ++i) {
-      context_.counts[i].name = NameOf(static_cast<Operation>(i));
-    }
-    context_.counts[kOperations].name = "Other";
+    for (size_t i = 0; i < kOperationRows.size(); ++i)
+      context_.counts[i].name = kOperationRows[i].name;
     if (context_.awaits_initial_key) {
       env.executor.Post(context_.lifetime.Guard([this] { initial_key_.Start(); }));
     }

@@ -87,7 +87,7 @@ class Wire final : public env::StreamHandler {
   size_t sent_ = 0;
 };
 
-class GatewaysBase : public objects::NodesBase, public testing::Test {
+class GatewaysBase : public objects::NodesBase, public ::testing::Test {
  protected:
   explicit GatewaysBase(size_t members = 1) : NodesBase(7, members) {
     build_ = [this](size_t i, const objects::Writer& writer) {

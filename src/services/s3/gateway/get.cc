@@ -201,7 +201,7 @@ void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool part
   if (found.outcome() != catalogpb::OK) return call.Fail(found.outcome());
 
   const int status = StatusOfFound(found, partial);
-  if (call.operation() == Operation::kHeadObject) {
+  if (call.operation() == OperationNamed("HeadObject")) {
     call.exchange().Begin(status, FieldsOfFound(call, found, partial), found.length());
     return call.End(status);
   }
@@ -215,7 +215,7 @@ void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool part
 void FindObject(Call& call, const std::optional<RangeHeader>& range, uint32_t part) {
   catalogpb::Read read = call.NewRead();
   catalogpb::Get& get = *read.mutable_get();
-  get.set_head(call.operation() == Operation::kHeadObject);
+  get.set_head(call.operation() == OperationNamed("HeadObject"));
   get.set_part(part);
   if (auto error = ReadVersion(call.request().Query("versionId"), &get)) return call.Fail(*error);
   if (range && range->first) get.set_first(*range->first);
@@ -252,7 +252,7 @@ env::Future<catalogpb::ReadReply> ReadHead(Call& call) {
   catalogpb::Read read = call.NewRead();
   catalogpb::Get& get = *read.mutable_get();
   get.set_head(true);
-  get.set_part_sizes(call.operation() == Operation::kGetObjectAttributes);
+  get.set_part_sizes(call.operation() == OperationNamed("GetObjectAttributes"));
   if (auto error = ReadVersion(call.request().Query("versionId"), &get)) {
     call.Fail(*error);
     return head;

@@ -44,8 +44,8 @@ class ListPage {
     xml_.Text(bucket_element, call_.request().bucket);
     // In the first kind of list, some clients decode it and others do not.
     const std::string_view prefix = Query("prefix").value_or("");
-    if (call_.operation() == Operation::kListObjects && prefix.find_first_of("%+") == prefix.npos &&
-        XmlWriter("Prefix").Content(prefix).exact()) {
+    if (call_.operation() == OperationNamed("ListObjects") &&
+        prefix.find_first_of("%+") == prefix.npos && XmlWriter("Prefix").Content(prefix).exact()) {
       xml_.Text("Prefix", prefix);
     } else {
       Name("Prefix", prefix);
@@ -100,7 +100,7 @@ class ListPage {
 env::Routine<> ListKeys(Call& call, std::string_view root, std::string_view after,
                         void (*fill)(ListPage&)) {
   const Request& request = call.request();
-  const bool uploads = call.operation() == Operation::kListMultipartUploads;
+  const bool uploads = call.operation() == OperationNamed("ListMultipartUploads");
   uint32_t limit = kMaxListed;
   if (auto error = ReadLimit(request, uploads ? "max-uploads" : "max-keys", &limit)) {
     co_return call.Fail(*error);
@@ -109,7 +109,7 @@ env::Routine<> ListKeys(Call& call, std::string_view root, std::string_view afte
     co_return call.Fail(ErrorCode::kInvalidArgument, "the only encoding-type is url");
   }
   catalogpb::Read read = call.NewRead();
-  const bool versions = call.operation() == Operation::kListObjectVersions;
+  const bool versions = call.operation() == OperationNamed("ListObjectVersions");
   catalogpb::List& list = uploads    ? *read.mutable_list_uploads()
                           : versions ? *read.mutable_list_versions()
                                      : *read.mutable_list_objects();

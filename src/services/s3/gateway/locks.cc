@@ -164,7 +164,7 @@ env::Routine<> GetLock(Call& call) {
   const catalogpb::ReadReply found = co_await ReadHead(call);
   if (!found.object_lock()) co_return call.Fail(catalogpb::NO_OBJECT_LOCK);
   const Lock& lock = found.object().lock();
-  const bool retention = call.operation() == Operation::kGetObjectRetention;
+  const bool retention = call.operation() == OperationNamed("GetObjectRetention");
   if (retention ? lock.mode() == Lock::NONE : !lock.has_legal_hold()) {
     co_return call.Fail(ErrorCode::kNoSuchObjectLockConfiguration, "the version has no such lock");
   }
@@ -182,7 +182,7 @@ env::Routine<> PutLock(Call& call) {
   if (auto error = ReadVersion(call.request().Query("versionId"), write.mutable_set_lock()))
     co_return call.Fail(*error);
   const auto parse = [&](std::string_view document) {
-    const bool retention = call.operation() == Operation::kPutObjectRetention;
+    const bool retention = call.operation() == OperationNamed("PutObjectRetention");
     if (auto error = ReadLockDocument(document, retention, write.mutable_lock())) return error;
     return CheckRetentionIsAhead(write, call.context().executor.UnixNanos() / 1'000'000);
   };

@@ -9,10 +9,4 @@ namespace cairn::s3 {
 MaybeError ReadLockHeaders(const Request& request, int64_t now_ms, catalogpb::Write* write);
 void AddLockFields(const catalogpb::Lock& lock, http::AnswerFields& fields);
 
-env::Routine<> GetLockRule(Call& call);
-env::Routine<> PutLockRule(Call& call);
-// For a retention or a legal hold.
-env::Routine<> GetLock(Call& call);
-env::Routine<> PutLock(Call& call);
-
 }  // namespace cairn::s3

@@ -1,5 +1,4 @@
-// The operations, with one file for each family. Each gets a call whose signature is right, and
-// answers it at once or later.
+// What the handlers of several operations need. operation_table.h has the operations themselves.
 #pragma once
 
 #include <absl/functional/any_invocable.h>
@@ -15,54 +14,9 @@
 
 namespace cairn::s3 {
 
-// Calls the one that Dispatch has chosen.
-void RunOperation(Call& call);
-
-// buckets.cc
-env::Routine<> ListBuckets(Call& call);
-env::Routine<> CreateBucket(Call& call);
-env::Routine<> HeadBucket(Call& call);
-env::Routine<> DeleteBucket(Call& call);
-env::Routine<> GetBucketLocation(Call& call);
-env::Routine<> GetBucketSetting(Call& call);
-env::Routine<> GetBucketVersioning(Call& call);
-env::Routine<> PutBucketVersioning(Call& call);
-
-// settings.cc: a bucket's tags, CORS rules and lifecycle rules
-env::Routine<> GetSetting(Call& call, catalogpb::Setting::Kind kind);
-env::Routine<> PutSetting(Call& call, catalogpb::Setting::Kind kind);
-env::Routine<> DeleteSetting(Call& call, catalogpb::Setting::Kind kind);
-
-// object_tagging.cc
-env::Routine<> GetObjectTagging(Call& call);
-env::Routine<> PutObjectTagging(Call& call);
-env::Routine<> DeleteObjectTagging(Call& call);
-
-// acl.cc
-env::Routine<> GetAcl(Call& call);
-env::Routine<> PutAcl(Call& call);
-
-// access_controls.cc. A change is a put or a delete.
-env::Routine<> GetAccessBlock(Call& call);
-env::Routine<> ChangeAccessBlock(Call& call);
-env::Routine<> GetOwnership(Call& call);
-env::Routine<> ChangeOwnership(Call& call);
-
-// lists.cc
-env::Routine<> ListObjects(Call& call);
-env::Routine<> ListObjectsV2(Call& call);
-env::Routine<> ListObjectVersions(Call& call);
-env::Routine<> ListMultipartUploads(Call& call);
-env::Routine<> ListParts(Call& call);
-
-// get.cc
-void GetObject(Call& call);  // also HeadObject
-env::Routine<> GetObjectAttributes(Call& call);
-
-// put.cc
-void PutObject(Call& call);  // also UploadPart
-// For an OwnPath. The last `stored_bytes` of the body go to the disks, and those before them stay in
-// memory. The call fails unless all hashes are right. Both parts stay valid until the call ends.
+// put.cc. For an OwnPath. The last `stored_bytes` of the body go to the disks, and those before them
+// stay in memory. The call fails unless all hashes are right. Both parts stay valid until the call
+// ends.
 struct ReceivedBody {
   std::string_view head;
   catalogpb::Body stored;
@@ -81,21 +35,6 @@ bool RedirectToPage(Call& call);
 
 // post.cc
 bool IsForm(const Request& request);
-void PostObject(Call& call);  // before the signature is checked
-
-// copy.cc
-env::Routine<> CopyObject(Call& call);  // also UploadPartCopy
-
-// delete.cc
-env::Routine<> DeleteObject(Call& call);
-env::Routine<> DeleteObjects(Call& call);
-
-// multipart.cc
-env::Routine<> CreateMultipartUpload(Call& call);
-env::Routine<> CompleteMultipartUpload(Call& call);
-env::Routine<> AbortMultipartUpload(Call& call);
-
-// ---- What several families need
 
 // How often an operation reads and writes before it gives up, if the outcome is CHANGED.
 inline constexpr int kMaxAttempts = 4;

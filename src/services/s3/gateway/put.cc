@@ -376,7 +376,7 @@ MaybeError DescribePut(const Request& request, catalogpb::Put* put) {
 void PutObject(Call& call) {
   const Request& request = call.request();
   catalogpb::Write write = call.NewWrite();
-  if (call.operation() == Operation::kUploadPart) {
+  if (call.operation() == OperationNamed("UploadPart")) {
     if (auto error = DescribePart(request, write.mutable_put_part())) return call.Fail(*error);
   } else if (auto error = DescribePut(request, write.mutable_put())) {
     return call.Fail(*error);

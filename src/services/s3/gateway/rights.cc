@@ -1,7 +1,6 @@
 #include "src/services/s3/gateway/rights.h"
 
 #include <algorithm>
-#include <array>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,58 +18,6 @@ namespace cairn::s3 {
 namespace {
 
 using catalogpb::Action;
-
-// The other operations have the names of their actions.
-constexpr auto kActionsOfOperations = std::to_array<std::pair<std::string_view, Action::Name>>({
-    {"CompleteMultipartUpload", Action::PutObject},
-    {"CopyObject", Action::PutObject},
-    {"CreateMultipartUpload", Action::PutObject},
-    {"DeleteBucketCors", Action::PutBucketCORS},
-    {"DeleteBucketEncryption", Action::PutEncryptionConfiguration},
-    {"DeleteBucketLifecycle", Action::PutLifecycleConfiguration},
-    {"DeleteBucketOwnershipControls", Action::PutBucketOwnershipControls},
-    {"DeleteBucketTagging", Action::PutBucketTagging},
-    {"DeleteObjects", Action::DeleteObject},
-    {"DeletePublicAccessBlock", Action::PutBucketPublicAccessBlock},
-    {"GetBucketCors", Action::GetBucketCORS},
-    {"GetBucketEncryption", Action::GetEncryptionConfiguration},
-    {"GetBucketLifecycleConfiguration", Action::GetLifecycleConfiguration},
-    {"GetBucketSetting", Action::ListBucket},
-    {"GetObjectAttributes", Action::GetObject},
-    {"GetObjectLockConfiguration", Action::GetBucketObjectLockConfiguration},
-    {"GetPublicAccessBlock", Action::GetBucketPublicAccessBlock},
-    {"HeadBucket", Action::ListBucket},
-    {"HeadObject", Action::GetObject},
-    {"ListBuckets", Action::Unnamed},
-    {"ListMultipartUploads", Action::ListBucketMultipartUploads},
-    {"ListObjectVersions", Action::ListBucketVersions},
-    {"ListObjects", Action::ListBucket},
-    {"ListObjectsV2", Action::ListBucket},
-    {"ListParts", Action::ListMultipartUploadParts},
-    {"PostObject", Action::PutObject},
-    {"PutBucketCors", Action::PutBucketCORS},
-    {"PutBucketEncryption", Action::PutEncryptionConfiguration},
-    {"PutBucketLifecycleConfiguration", Action::PutLifecycleConfiguration},
-    {"PutObjectLockConfiguration", Action::PutBucketObjectLockConfiguration},
-    {"PutPublicAccessBlock", Action::PutBucketPublicAccessBlock},
-    {"UploadPart", Action::PutObject},
-    {"UploadPartCopy", Action::PutObject},
-});
-
-std::array<Action::Name, kOperations + 1> FindAllActions() {
-  std::array<Action::Name, kOperations + 1> actions = {};
-  for (size_t i = 0; i < kOperations; ++i) {
-    const std::string name(NameOf(static_cast<Operation>(i)));
-    bool found = Action::Name_Parse(name, &actions[i]);
-    for (const auto& [operation, action] : kActionsOfOperations) {
-      if (operation != name) continue;
-      actions[i] = action;
-      found = true;
-    }
-    CHECK(found, "each operation needs an action");
-  }
-  return actions;
-}
 
 // Each proxy appends its client. So the last address that is not a proxy's is the caller's.
 void ResolveProxiedCaller(const Request& request, const std::vector<std::string>& proxies,
@@ -126,11 +73,6 @@ void DescribeSignature(const Credentials& credentials, int64_t now_ms, catalogpb
   caller->set_signature_age(std::max<int64_t>(now_ms - credentials.signed_at * 1000, 0));
 }
 
-catalogpb::Action::Name ActionOf(Operation operation) {
-  static const auto kActions = FindAllActions();
-  return kActions.at(static_cast<size_t>(operation));
-}
-
 void DescribeCaller(const Request& request, const GatewayOptions& options,
                     catalogpb::Caller* caller) {
   caller->set_address(membership::IpAddressBytes(request.raw.peer));
@@ -173,10 +115,10 @@ void ScreenCall(Call& call, bool anonymous, env::Task then) {
   if (anonymous && std::ranges::any_of(request.query, overrides)) {
     return call.Fail(ErrorCode::kInvalidRequest, "the parameters response-* need a signature");
   }
-  if (!objects::IsChange(ActionOf(call.operation()))) return then();
+  if (!objects::IsChange(RowOf(call.operation()).action)) return then();
   const bool publishes = CannedAclOf(request) == "public-read";
   if (!anonymous && !publishes) return then();
-  if (!anonymous && call.operation() == Operation::kCreateBucket)
+  if (!anonymous && call.operation() == OperationNamed("CreateBucket"))
     return IfPublic(call, std::move(then));
   call.Read(QuestionOf(call),
             [&call, publishes, then = std::move(then)](const catalogpb::ReadReply&) mutable {
@@ -199,7 +141,7 @@ env::Routine<> ChangeBucketPolicy(Call& call) {
   const auto parse = [&](std::string_view text) {
     return ParseBucketPolicy(text, call.request().bucket, policy);
   };
-  if (call.operation() == Operation::kPutBucketPolicy) co_await ReadDocument(call, parse);
+  if (call.operation() == OperationNamed("PutBucketPolicy")) co_await ReadDocument(call, parse);
   co_await call.Write(std::move(write));
   call.Reply(204);
 }

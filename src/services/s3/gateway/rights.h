@@ -6,8 +6,6 @@
 
 namespace cairn::s3 {
 
-// Unnamed if the operation has no bucket, or is not one of S3.
-catalogpb::Action::Name ActionOf(Operation operation);
 // Adds what the conditions of policies may ask about.
 void DescribeCaller(const Request& request, const GatewayOptions& options,
                     catalogpb::Caller* caller);
@@ -19,10 +17,6 @@ catalogpb::Read QuestionOf(const Call& call);
 // Runs `then`, mostly at once. But a stranger's write must not reach the disks or the log unless a
 // policy may allow it. And the ACL public-read is taken only where it is true already.
 void ScreenCall(Call& call, bool anonymous, env::Task then);
-
-env::Routine<> GetBucketPolicy(Call& call);
-env::Routine<> ChangeBucketPolicy(Call& call);  // put and delete
-env::Routine<> GetBucketPolicyStatus(Call& call);
 
 // Ends a long transfer whose caller loses the right to it.
 class RightsWatch {

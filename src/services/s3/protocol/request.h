@@ -2,7 +2,7 @@
 //
 // 1. ParseRequest finds bucket, key and parameters.
 // 2. ReadCredentials and Verifier::Verify check the signature (signature.h).
-// 3. Dispatch chooses the operation (dispatch.h).
+// 3. Dispatch chooses the operation (gateway/dispatch.h).
 // 4. PlanBody, BodyDecoder and BodyHasher take the body (body.h).
 #pragma once
 

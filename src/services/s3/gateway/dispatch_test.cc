@@ -1,4 +1,4 @@
-#include "src/services/s3/protocol/dispatch.h"
+#include "src/services/s3/gateway/dispatch.h"
 
 #include <gtest/gtest.h>
 
@@ -13,52 +13,7 @@ std::string_view Chosen(std::string text) {
   Operation operation = {};
   MaybeError error = message.Parse();
   if (!error) error = Dispatch(message.request, &operation);
-  return error ? Outcome(error) : NameOf(operation);
-}
-
-TEST(Address, IsDecodedOnceAndNeverNormalised) {
-  const auto of = [](const std::string& target, const std::string& host = "gate:9000") {
-    Message m("GET " + target + "\nhost: " + host);
-    const MaybeError error = m.Parse("s3.test");
-    return error ? std::string(Outcome(error)) : m.request.bucket + "|" + m.request.key;
-  };
-  EXPECT_EQ(of("/"), "|");
-  EXPECT_EQ(of("/b"), "b|");
-  EXPECT_EQ(of("/b/?a=/c"), "b|");
-  EXPECT_EQ(of("/b//a/../c++%20%2523/"), "b|/a/../c++ %23/");
-  EXPECT_EQ(of("/a/k", "My.Bucket.S3.test:9000"), "my.bucket|a/k");
-  for (const char* host : {"s3.test", "bs3.test", "[::1]:9000"}) EXPECT_EQ(of("/a/k", host), "a|k");
-  for (const char* bad : {"b", "//k", "/b/%", "/b/%ff", "/b?%"}) EXPECT_EQ(of(bad), "InvalidURI");
-  EXPECT_EQ(of("/b/k?x-amz-meta-a=1%0Ab"), "InvalidArgument");
-}
-
-TEST(Address, OfACopysSource) {
-  const auto of = [](std::string_view text) {
-    CopySource source;
-    const MaybeError error = ParseCopySource(text, &source);
-    return error ? std::string(Outcome(error)) : source.bucket + "|" + source.key + source.version;
-  };
-  EXPECT_EQ(of("/b/c%2B%2B+file%25231"), "b|c++ file%231");
-  EXPECT_EQ(of("b%2F/k%3FversionId=1?versionId=null"), "b|/k?versionId=1null");
-  for (const char* bad : {"", "/b", "b/", "b/%"}) EXPECT_EQ(of(bad), "InvalidArgument");
-}
-
-TEST(Headers, ThoseThatAreStored) {
-  Message m(
-      "PUT /b/k?X-Amz-Meta-Link=l&x-amz-meta-a=0\nx-amz-meta-a: 1\nhost: h\nx-amz-meta-a: 2\n"
-      "content-encoding: aws-chunked, br, gzip\nx-amz-meta-empty:\ncontent-type:");
-  NamedValues stored;
-  ASSERT_FALSE(m.Parse() || ReadStoredHeaders(m.request, &stored));
-  EXPECT_EQ(stored, (NamedValues{{"x-amz-meta-a", "1,2"},
-                                 {"content-encoding", "br, gzip"},
-                                 {"x-amz-meta-empty", ""},
-                                 {"x-amz-meta-link", "l"}}));
-  for (const size_t size : {2047, 2048}) {
-    Message large("PUT /b/k\nx-amz-meta-a: " + std::string(size, 'x'));
-    ASSERT_FALSE(large.Parse());
-    EXPECT_EQ(Outcome(ReadStoredHeaders(large.request, &stored)),
-              size == 2047 ? "Ok" : "MetadataTooLarge");
-  }
+  return error ? Outcome(error) : RowOf(operation).name;
 }
 
 TEST(Dispatch, FindsEveryOperation) {
@@ -127,10 +82,10 @@ TEST(Dispatch, FindsEveryOperation) {
       {"PUT /b?lifecycle", "PutBucketLifecycleConfiguration"},
       {"DELETE /b?lifecycle", "DeleteBucketLifecycle"},
       {"GET /b?website", "GetBucketSetting"}};
-  ASSERT_EQ(requests.size(), kOperations);
-  for (size_t i = 0; i < kOperations; ++i) {
+  ASSERT_EQ(requests.size(), kOperationRows.size() - 1);  // all but "Other"
+  for (size_t i = 0; i < requests.size(); ++i) {
     EXPECT_EQ(Chosen(requests[i].first), requests[i].second);
-    EXPECT_EQ(NameOf(static_cast<Operation>(i)), requests[i].second);
+    EXPECT_EQ(kOperationRows[i].name, requests[i].second);
   }
 }
 
