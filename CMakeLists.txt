@@ -97,7 +97,7 @@ set(folders
   net/tls net/bridge net/transport net/http net/relay net/framing
   replication/wal replication/snapshot replication/replica
   library/node library
-  store/mvcc store/alarm store/auth store/auth/login store/lease
+  store/mvcc store/alarm store/auth store/auth/login store/lease convert
   cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/trust cluster/apply
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services

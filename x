@@ -232,7 +232,7 @@ endurance_arm64() {
   targets=$($run --list-targets "$@")
   # shellcheck disable=SC2086
   build arm64 $targets
-  case "$targets" in *cairn-portable) build release cairn cairn-sqlite ;; esac
+  case "$targets" in *cairn-portable) build release cairn cairn-convert cairn-sqlite ;; esac
   exec $run "$@"
 }
 

@@ -9,7 +9,7 @@ RUN if command -v apt-get; then \
       apt-get update && apt-get install -y --no-install-recommends ca-certificates libisal2 && \
       rm -rf /var/lib/apt/lists/*; \
     fi
-COPY cairn /usr/bin/cairn
+COPY cairn cairn-convert /usr/bin/
 COPY copyright /usr/share/doc/cairn/copyright
 
 # Compose files for MinIO count on three things in its image: curl, `mc ready local`, and the user root, who can write to

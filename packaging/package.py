@@ -145,13 +145,14 @@ def pack_library(deb: Deb, build: pathlib.Path, out: pathlib.Path, target: Targe
 
 def make(build: pathlib.Path, out: pathlib.Path, scratch: pathlib.Path) -> list[pathlib.Path]:
     target = target_of(build)
-    binary, library = out / "cairn", out / "libcairn-sqlite.so"
-    for file, built in (binary, "cairn-portable"), (library, library.name):
+    binary, converter, library = out / "cairn", out / "cairn-convert", out / "libcairn-sqlite.so"
+    for file, built in (binary, "cairn-portable"), (converter, "cairn-convert-portable"), (library, library.name):
         output(target.tool("strip"), "--remove-section=.comment", "-o", file, build / built)
         check_portable(file, target)
     check_allocator(binary, target)
     release = find_release(binary, target)
-    sources = target.sources_of(licences.HEADERS_OF_PROGRAM, build / "cairn-portable.map", build / "cairn-sqlite.map")
+    link_maps = (build / f"{name}.map" for name in ("cairn-portable", "cairn-convert-portable", "cairn-sqlite"))
+    sources = target.sources_of(licences.HEADERS_OF_PROGRAM, *link_maps)
     notices = "\n".join((DEBIAN / name).read_text() for name in ("copyright", "copyright-linked"))
     notices += licences.notices(sources)
     (out / "copyright").write_text(notices + licences.full_texts(), encoding="utf-8")
@@ -159,12 +160,13 @@ def make(build: pathlib.Path, out: pathlib.Path, scratch: pathlib.Path) -> list[
 
     program = Deb("cairn", release, scratch / "program")
     add_program(program, binary, target)
+    program.add("usr/bin/cairn-convert", converter, 0o755)
     add_sqlite_library(program, library)
     program.add("usr/share/doc/cairn/copyright", notices)
-    glibc = max(needed_glibc(binary), needed_glibc(library))
+    glibc = max(map(needed_glibc, (binary, converter, library)))
     return [program.pack(out, glibc=f"2.{glibc}", built_using=", ".join(sources)),
             pack_library(Deb("libcairn-dev", release, scratch / "library"), build, out, target),
-            binary, library, out / "copyright", out / "Dockerfile"]
+            binary, converter, library, out / "copyright", out / "Dockerfile"]
 
 
 def main() -> None:

@@ -9,7 +9,7 @@ from sources import check_all, includes_of, is_test
 # The parts of a folder, from the lowest to the highest. A part may include those before the last "<" in front of it.
 # "." stands for the files in the folder itself.
 LAYERS = {
-    "src": "base < env raft < net < replication < library store < cluster < objects < services < program",
+    "src": "base < env raft < net < replication < library store < convert < cluster < objects < services < program",
     "src/net": "framing tls < bridge transport http < relay",
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
@@ -34,7 +34,7 @@ LAYERS = {
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}
 # Code for old releases is in one folder, but each part of it has the layer of the code that it extends.
-LEGACY = {"src/legacy/store/": "src/store/mvcc/", "src/legacy/start/": "src/program/legacy/"}
+LEGACY = {"src/legacy/start/": "src/program/legacy/"}
 # Include paths of released programs, which cmake/released_paths.cmake keeps working.
 RELEASED_PATHS = ("src/replica/", "src/services/common/", "src/snapshot/", "src/transport/", "src/wal/")
 # Services and the object store see their member through host_view.h.
@@ -81,7 +81,7 @@ BAD = [("src/base/x.h", "src/env/env.h"), ("src/raft/x.h", "src/env/time.h"), ("
        ("src/replication/wal/x.cc", "src/replication/replica/replica.h"), ("src/net/x.cc", "src/net/tls/context.h"),
        ("src/services/zookeeper/wiring/x.cc", "src/services/etcd/state/machine.h"),
        ("src/library/node/x.cc", "src/library/mailbox.h"), ("src/cluster/member/x.cc", "src/wal/wal.h"),
-       ("src/legacy/store/x.cc", "src/legacy/start/old_stores.h"),
+       ("src/store/mvcc/x.cc", "src/convert/converter.h"),
        ("src/env/x.cc", "sim/world.h"), ("src/env/x.cc", "../base/types.h"),
        ("src/services/s3/wiring/x.cc", "src/cluster/member/host.h")]
 GOOD = [("src/library/x.cc", "src/library/node/node.h"), ("src/store/mvcc/x.cc", "src/store/mvcc/files/flush.h"),

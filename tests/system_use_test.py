@@ -13,7 +13,7 @@ from sources import check_all, includes_of, is_test
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/data_node/", "src/library/", "src/services/frontend/client/",
-                        "src/services/etcd/migration/", "src/services/stores/", "src/services/users/",
+                        "src/convert/", "src/services/etcd/migration/", "src/services/stores/", "src/services/users/",
                         "src/services/jobs/local/", "src/services/setup/installation.",
                         "src/services/setup/member_calls.", "src/services/setup/checks.",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
@@ -52,6 +52,8 @@ SYSTEM_HEADERS = re.compile(
 )
 # Exceptions to the rule that only src/env/posix uses the system. Each needs a reason.
 SYSTEM_ALLOWED = {
+    "src/convert/channel.cc": ({"sys/socket.h"}, "see converter.cc"),
+    "src/convert/converter.cc": ({"mutex", "sys/socket.h", "unistd.h"}, "starts cairn-convert, and waits for it"),
     "src/env/guarded.h": ({"mutex"}, "the few values that all lanes change"),
     "src/library/mailbox.h": ({"mutex"}, "the way from the user's threads to a node"),
     "src/library/node.cc": ({"future", "mutex", "thread"}, "the thread of a node"),

@@ -31,7 +31,7 @@ def build(preset: str, *targets: str) -> tuple[Command, ...]:
     return tuple(("./x", "build", preset, target) for target in targets)
 
 
-PROGRAMS = build("release", "cairn", "cairn-sqlite")
+PROGRAMS = build("release", "cairn", "cairn-convert", "cairn-sqlite")
 PREVIOUS = (*PYTHON, "tools/previous_release.py")
 
 
@@ -221,7 +221,7 @@ def sanitizers() -> list[Check]:
 
 def races(name: str, pattern: str, minutes: float) -> Check:
     return Check(f"races/{name}", ("./x", "races", pattern), 60 * minutes,
-                 build("release", "cairn-sqlite") + build("tsan", "cairn"), ("src/env/", "src/net/"),
+                 build("release", "cairn-convert", "cairn-sqlite") + build("tsan", "cairn"), ("src/env/", "src/net/"),
                  alone=True, needs_root=True)
 
 

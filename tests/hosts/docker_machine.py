@@ -126,7 +126,8 @@ class Docker(Machine):
     def build(self, package: pathlib.Path, tag: str, *options: str) -> None:
         """Builds the Dockerfile that `./x package` has put into `package`."""
         context, image = f"/var/lib/{tag.replace(':', '-')}", self.folder / "image"
-        for name in ("Dockerfile", "cairn", "copyright"):
+        # Releases before 0.6.0 have no converter.
+        for name in ("Dockerfile", "cairn", "copyright", *(file.name for file in package.glob("cairn-convert"))):
             self.copy(package / name, f"{context}/{name}")
         shutil.rmtree(image, ignore_errors=True)
         shutil.copytree(TOOLS / "image", image, symlinks=True)

@@ -15,6 +15,7 @@ import os
 import pathlib
 import platform
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -31,7 +32,7 @@ import local_cluster  # cluster.py has put it on the path
 BUILD = ROOT / "build/arm64"
 # The program that ships. With large pages, the other one would crash in Debian's shared libraries: unlike Linux, qemu
 # does not map the rest of a page in which a file ends.
-PROGRAM = BUILD / "cairn-portable"
+PROGRAM = BUILD / "shipped/cairn"
 SYSROOT = ROOT / "build/sysroot-arm64/root"
 STEPS = ("units", "data", "cluster")
 # The header of an ELF program for arm64, and the bits of it that count.
@@ -104,6 +105,9 @@ class Mixed(unittest.TestCase):
 def passes(emulated, names, *classes):
     print(f"on arm64: {', '.join(names)}", flush=True)
     suite = unittest.TestSuite(map(unittest.defaultTestLoader.loadTestsFromTestCase, classes))
+    PROGRAM.parent.mkdir(exist_ok=True)
+    for name in ("cairn", "cairn-convert"):
+        shutil.copy(BUILD / f"{name}-portable", PROGRAM.with_name(name))
     with members_on_arm64(emulated, names):
         return unittest.TextTestRunner(verbosity=2).run(suite).wasSuccessful()
 
@@ -143,7 +147,7 @@ def main():
         if "units" in steps:
             subprocess.run([sys.executable, "-B", ROOT / "tools/test_files.py", BUILD, "-L", "unit",
                             "-R", options.tests], check=True)
-        print(PROGRAM.name if set(steps) != {"units"} else "")
+        print("cairn-portable" if set(steps) != {"units"} else "")
         return
     if hindrance := mounts.isolate(limit_s=24 * 3600):
         sys.exit(f"this machine cannot mount: {hindrance}")

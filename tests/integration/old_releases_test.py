@@ -19,7 +19,7 @@ import unittest
 import contents
 import kept_data
 import kept_witness
-from cluster import PATIENCE_S, ROOT, Cluster, Member, free_ports, run_cairn, wait_for
+from cluster import BINARY, PATIENCE_S, ROOT, Cluster, Member, free_ports, run_cairn, wait_for
 
 RELEASE_0_2 = ROOT / "tests/compatibility/c1a4816"
 ORDER = 'member \\"old\\" still runs a release before 0.3'
@@ -143,6 +143,25 @@ class OldReleases(unittest.TestCase):
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(member.data_dir).free - (10 << 20))
             filler.unlink()
             self.expect_refused(member, "converting its files needs")
+        self.expect_whole(members)
+
+    def test_without_the_converter_nothing_changes_until_it_is_on_the_path(self):
+        members, member = self.unpacked()
+        alone = members.folder / "cairn"
+        try:
+            os.link(BINARY.resolve(), alone)
+        except OSError:
+            shutil.copy(BINARY, alone)
+        member.command, member.environment = [str(alone), "server"], {"PATH": "/nowhere"}
+        self.expect_refused(member, "needs the program cairn-convert")
+        before = files_of(member)
+        for command in (["verify"], ["recover", "--yes"]):
+            done = subprocess.run([alone, *command, f"--data-dir={member.data_dir}"], env=member.environment,
+                                  capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+            self.assertEqual(done.returncode, 1, done)
+            self.assertIn("needs the program cairn-convert", done.stderr)
+        self.assertEqual(files_of(member), before)
+        member.environment = {"PATH": str(BINARY.parent)}
         self.expect_whole(members)
 
     def test_verify_and_a_look_of_recover_change_nothing(self):

@@ -15,6 +15,7 @@ import tempfile
 import unittest
 
 import clean_root
+import kept_data
 import needs
 from cluster import BINARY, ROOT, Cluster, run_cairn
 
@@ -76,6 +77,12 @@ class Contents(unittest.TestCase):
             cluster.check_works_without(cluster.leader(), "the leader")
             self.assertEqual(read(cluster, "after"), "the leader")
 
+    def test_the_package_reads_the_stores_of_rocksdb(self):
+        members = kept_data.Reopened(ROOT / "tests/compatibility/c1a4816/data.tar.xz")
+        self.addCleanup(members.end)
+        self.assertIn("nothing is damaged", output(UNPACKED / "usr/bin/cairn", "verify",
+                                                   f"--data-dir={members.members[0].data_dir}", env={}))
+
     def test_the_export_has_its_program_and_its_templates(self):
         program = UNPACKED / of_unit("ExecStart", name="cairn-export")[0].lstrip("/")
         self.assertIn("NFS and SMB", output(program, "--help"))
@@ -86,7 +93,8 @@ class Contents(unittest.TestCase):
         built_with = int(platform.libc_ver()[1].split(".")[1])
         stated = int(re.search(r"libc6 \(>= 2\.(\d+)\)", output("dpkg-deb", "--field", package(), "Depends"))[1])
         # The binary has the last one inside, for `cairn pair`.
-        for file in (OUT / "cairn", OUT / "libcairn-sqlite.so", next(BINARY.parent.glob("src/**/libcairn_preload.so"))):
+        for file in (OUT / "cairn", OUT / "cairn-convert", OUT / "libcairn-sqlite.so",
+                     next(BINARY.parent.glob("src/**/libcairn_preload.so"))):
             symbols = output("objdump", "--dynamic-syms", file).splitlines()
             versions = set(re.findall(r"(?m)^ +0x\w+ 0x\w+ \d+ (\S+)$", output("objdump", "--private-headers", file)))
             self.assertTrue(versions, file)

@@ -362,9 +362,9 @@ esac''')
         told = self.x("run")
         self.assertEqual(told.returncode, 1)
         packages = re.search("^apt-get update && apt-get satisfy (.*)$", told.stdout, re.MULTILINE).group(1).split()
-        for package in ("g++", "librocksdb-dev", "etcd-client", "'libboost1.81-dev|libboost-dev(>=1.75)'"):
+        for package in ("g++", "libprotobuf-dev", "etcd-client", "'libboost1.81-dev|libboost-dev(>=1.75)'"):
             self.assertIn(package, packages)
-        for package in ("git", "libgtest-dev", "libnghttp2-dev"):
+        for package in ("git", "libgtest-dev", "libnghttp2-dev", "librocksdb-dev"):
             self.assertNotIn(package, packages)
 
     def test_tests_are_configured_on_demand_and_then_stay(self):

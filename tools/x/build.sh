@@ -33,7 +33,7 @@ sudo chown -R $(id -un) '$PWD/build'"
 # Whether these targets can be built without TEST_LIBRARIES.
 are_product() {
   for target in "$@"; do
-    case "$target" in cairn | cairn-sqlite | cairn-portable | cairn_libraries) ;; *) return 1 ;; esac
+    case "$target" in cairn | cairn-convert | cairn-sqlite | cairn-portable | cairn_libraries) ;; *) return 1 ;; esac
   done
 }
 
@@ -44,6 +44,10 @@ configure() {
   if [ $# -gt 1 ] && [ ! -e "build/$1/CTestTestfile.cmake" ] && (shift && are_product "$@"); then
     tests=OFF libraries=""
   fi
+  # Without targets, the caller chooses them afterwards.
+  case "$* " in
+    "$1 " | *" all "* | *convert* | *" cairn-portable "*) libraries="$libraries $CONVERTER_LIBRARIES" ;;
+  esac
   packages "$BUILD_PACKAGES" "$libraries"
   [ "$1" != clang ] || lint_packages
   [ "$1" != fuzz ] || packages "$FUZZ_PACKAGES"

@@ -4,9 +4,11 @@
 # the first of the two that the release has. Product: everything that building, and so `./x run`, needs.
 BUILD_PACKAGES="g++ cmake ninja-build ccache pkg-config git python3
   libabsl-dev libboost1.81-dev|libboost-dev(>=1.75) libcrypt-dev
-  libjemalloc-dev libprotobuf-dev librocksdb-dev libssl-dev libxxhash-dev libyaml-cpp-dev
+  libjemalloc-dev libprotobuf-dev libssl-dev libxxhash-dev libyaml-cpp-dev
   libbz2-dev libexpat1-dev libsnappy-dev libsqlite3-dev libzstd-dev zlib1g-dev protobuf-compiler
   libfuse3-dev libisal2 liblz4-dev"
+# What only cairn-convert links.
+CONVERTER_LIBRARIES="librocksdb-dev"
 # What tests, simulators and benchmarks link beside that.
 TEST_LIBRARIES="libcli11-dev libfmt-dev libgmock-dev libgtest-dev libnghttp2-dev"
 # For the preset arm64. Its libraries are not installed, but unpacked below build/.
@@ -126,7 +128,8 @@ Debian 12 has them, this release does not. ./x test works here."
 cross_packages() {
   packages "$CROSS_PACKAGES"
   # shellcheck disable=SC2046,SC2086
-  python3 -B packaging/sysroot.py build/sysroot-arm64 arm64 $(printf '%s\n' $BUILD_PACKAGES $TEST_LIBRARIES | grep lib)
+  python3 -B packaging/sysroot.py build/sysroot-arm64 arm64 \
+    $(printf '%s\n' $BUILD_PACKAGES $CONVERTER_LIBRARIES $TEST_LIBRARIES | grep lib)
 }
 
 # npm's clients in build/node, as their lock file says; nothing happens when they are there already.

@@ -51,7 +51,8 @@ prepare_scripts() {
 
 # Installs what building and these integration tests need, so that root is asked only once.
 install_for_tests() {
-  packages "$BUILD_PACKAGES" "$TEST_LIBRARIES" "$CLIENT_PACKAGES" "$TEST_PACKAGES" "$(test_packages "$@")"
+  packages "$BUILD_PACKAGES" "$CONVERTER_LIBRARIES" "$TEST_LIBRARIES" "$CLIENT_PACKAGES" "$TEST_PACKAGES" \
+    "$(test_packages "$@")"
 }
 
 # tested_programs OPTION...: as targets of Ninja, the programs of the tests that these options of ctest select.
@@ -72,7 +73,7 @@ test_short() {
   configure release
   say "step 1 of 2: compiling cairn and the tests"
   # shellcheck disable=SC2046
-  build release cairn cairn-sqlite $(tested_programs -LE long)
+  build release cairn cairn-convert cairn-sqlite $(tested_programs -LE long)
   say "step 2 of 2: testing, for 2 to 5 minutes on two cores; ./x test --all would add outside clients and the long tests"
   { [ -c /dev/fuse ] && unshare --mount true; } 2>/dev/null || say "real mounts need root and /dev/fuse, so they are left out"
   run_ctest release --no-tests=error -LE long
@@ -82,7 +83,7 @@ test_all() {
   install_for_tests tests/integration/*.py
   node_client
   say "On two cores all tests take 25 to 60 minutes after a ./x run."
-  build release cairn cairn-next cairn-queue cairn-portable cairn-sqlite cairn_libraries
+  build release cairn cairn-convert cairn-next cairn-queue cairn-portable cairn-sqlite cairn_libraries
   # Integration tests mostly wait. The compiler, and then the long simulated tests, get the time that they leave.
   meanwhile=build/release/background.log
   rm -f "$meanwhile"
@@ -127,7 +128,7 @@ test_matching() {
     # shellcheck disable=SC2086
     prepare_scripts $scripts
     # shellcheck disable=SC2046,SC2086
-    build release cairn cairn-sqlite $(grep -hoE "$OTHER_BUILDS" $scripts | sort -u)
+    build release cairn cairn-convert cairn-sqlite $(grep -hoE "$OTHER_BUILDS" $scripts | sort -u)
   fi
   # shellcheck disable=SC2086
   [ -z "$programs" ] || build release $programs
@@ -168,9 +169,9 @@ cmd_races() {
   [ -n "$scripts" ] || die "no integration test matches${left_out:+, except $gap}"
   # shellcheck disable=SC2086
   prepare_scripts $scripts
-  build release cairn-sqlite
+  build release cairn-convert cairn-sqlite
   build tsan cairn
-  cp build/release/libcairn-sqlite.so build/tsan/ # packages take it from beside the program
+  cp build/release/cairn-convert build/release/libcairn-sqlite.so build/tsan/ # both are found beside the program
   reports=$PWD/build/tsan/races
   logs=build/tsan/logs
   rm -rf "$reports" $logs

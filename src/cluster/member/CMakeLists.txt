@@ -19,7 +19,7 @@ cairn_library(service_store SOURCES service_store.cc DEPS cairn_member)
 # The files of a real member.
 cairn_library(member_files
   SOURCES snapshots/real_files_kind.cc
-  DEPS cairn_member cairn_legacy_store)
+  DEPS cairn_member cairn_converter)
 
 cairn_test(member_test BACKGROUND
   SOURCES disk_room_sim_test.cc repair/comparison_sim_test.cc snapshots/file_sets_test.cc

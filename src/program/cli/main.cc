@@ -32,12 +32,12 @@
 #include "src/env/posix/supervisor.h"
 #include "src/env/timer.h"
 #include "src/legacy/start/old_members.h"
-#include "src/legacy/start/old_stores.h"
 #include "src/net/tls/network.h"
 #include "src/program/admin/host_monitor.h"
 #include "src/program/cli/backup_sources.h"
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/member_flags.h"
+#include "src/program/cli/old_stores.h"
 #include "src/program/cli/restore_command.h"
 #include "src/program/cli/root_client.h"
 #include "src/program/cli/services.h"
@@ -89,7 +89,7 @@ Result<bool> ForceNewCluster(const config::Config& config) {
     return false;
   }
   // A refusal must come before any change. The plan itself looks for damage.
-  const Result<bool> old = legacy::CheckOldStores(real.env().files, folder, /*alone=*/false);
+  const Result<bool> old = CheckOldStores(real.env().files, folder, /*alone=*/false);
   if (!old.ok()) return old.status();
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
@@ -306,7 +306,7 @@ class Life {
     env::FileSystem& files = real_.env().files;
     const auto found = datadir::ReadIdentity(files, config_.data_dir);
     if (!found.ok() || config_.witness || forced_) return GoOn();
-    const Result<bool> old = legacy::CheckOldStores(
+    const Result<bool> old = CheckOldStores(
         files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit),
         found->identity.alone());
     if (!old.ok()) return Fail(old.status());

@@ -17,11 +17,11 @@ cairn_test(mvcc_watch_test BACKGROUND
   SOURCES watch/linear_table_test.cc watch/point_slab_test.cc watch/watch_index_test.cc watch/watch_hub_test.cc watch/watch_twin_test.cc
   DEPS cairn_mvcc cairn_env_sim cairn_proto)
 cairn_test(mvcc_files_test
-  SOURCES files/increment_test.cc ../../legacy/store/rocksdb_files_test.cc files/sorted_files_test.cc store_on_disk_test.cc
-  DEPS cairn_legacy_store cairn_env_sim cairn_env_posix)
+  SOURCES files/increment_test.cc files/sorted_files_test.cc store_on_disk_test.cc
+  DEPS cairn_mvcc cairn_env_sim cairn_env_posix)
 cairn_test(mvcc_tables_test BACKGROUND
   SOURCES tables/block_test.cc tables/faults_test.cc tables/table_files_test.cc
-  DEPS cairn_legacy_store cairn_env_sim)
+  DEPS cairn_conversion cairn_env_sim)
 cairn_test(mvcc_deleted_test SOURCES deleted_data_test.cc DEPS cairn_mvcc cairn_env_sim)
 cairn_test(mvcc_sharing_test SOURCES memory/memory_budget_test.cc DEPS cairn_mvcc cairn_env_sim)
 

@@ -24,9 +24,8 @@ struct FilesKind {
   Open open_to_read;
 };
 
-// The files of a real member: tables. `open` first converts a set of RocksDB, which takes long. (In a
-// file of its own, so that the simulator need not link RocksDB.) All sets share the descriptors and
-// the cache.
+// The files of a real member: tables. `open` first has cairn-convert convert a set of RocksDB, which
+// takes long. All sets share the descriptors and the cache.
 FilesKind RealFilesKind(int descriptors = 512, size_t block_cache_bytes = 32 << 20,
                         size_t index_bytes = 64 << 20);
 // For the simulator and tests: always tables, in files of about this size.

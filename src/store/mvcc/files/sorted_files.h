@@ -4,7 +4,7 @@
 // families hold.
 //
 // Tables (tables/table_files.h) implement it. So does the reader of the sets of earlier releases
-// (src/legacy/store/rocksdb_files.h).
+// (src/convert/converter.h).
 //
 // No batch deletes what a compaction hides (docs/reference/formats/disk.md#store). The files leave
 // it out whenever they are merged (DropHiddenBelow).

@@ -2,7 +2,7 @@
 // files hold what the last batch that succeeded has left, or what the failed one would have.
 #include <optional>
 
-#include "src/legacy/store/conversion.h"
+#include "src/convert/conversion.h"
 #include "src/store/mvcc/tables/tables_harness.h"
 
 namespace cairn::mvcc::tables::faults_test {
@@ -58,7 +58,7 @@ class Trial {
     if (!converts_ || converted()) return tables::Open(machine_.system(), kTestSet, options);
     auto old = OpenToRead(machine_.system(), kOld);
     if (!old.ok()) return old;
-    return legacy::Convert(*std::move(old), machine_.system(), kTestSet, options);
+    return cairn::convert::Convert(*std::move(old), machine_.system(), kTestSet, options);
   }
 
   static Contents Read(const Result<std::unique_ptr<SortedFiles>>& files) {

@@ -80,7 +80,6 @@ struct TableCache {
   IndexCache indexes;
   std::atomic<int> free_descriptors;
   std::atomic<uint64_t> next_file_id = 1;  // for the cache
-  std::mutex converting;                   // so that only one set is on the disk twice
 };
 
 }  // namespace cairn::mvcc::tables

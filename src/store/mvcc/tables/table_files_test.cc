@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "src/legacy/store/conversion.h"
+#include "src/convert/conversion.h"
 #include "src/store/mvcc/tables/table_cache.h"
 #include "src/store/mvcc/tables/tables_harness.h"
 
@@ -321,7 +321,7 @@ TEST_F(TableFilesTest, AFailedReadIsRepeated) {
 TEST_F(TableFilesTest, AConversionNeedsRoomAndWholeFiles) {
   const auto open_old = [&] { return tables::Open(machine_.system(), "/data/old").value(); };
   const auto convert = [&] {
-    return legacy::Convert(open_old(), machine_.system(), kTestSet, SmallOptions());
+    return cairn::convert::Convert(open_old(), machine_.system(), kTestSet, SmallOptions());
   };
   files_ = open_old();
   Put(0, 300, 1, "v");

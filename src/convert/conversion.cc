@@ -1,16 +1,14 @@
-#include "src/legacy/store/conversion.h"
+#include "src/convert/conversion.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "src/base/log.h"
 #include "src/base/mutation.h"
 #include "src/store/mvcc/tables/folder.h"
 #include "src/store/mvcc/tables/stored_file.h"
-#include "src/store/mvcc/tables/table_cache.h"
 #include "src/store/mvcc/tables/table_files.h"
 
-namespace cairn::legacy {
+namespace cairn::convert {
 namespace {
 
 // Damage in a draft says nothing about the set.
@@ -50,7 +48,6 @@ Status WriteTables(mvcc::SortedFiles& old, env::FileSystem& system, const std::s
   auto opened = mvcc::tables::Folder::Open(system, set, options, mvcc::tables::Access::kDraft);
   if (!opened.ok()) return opened.status();
   if (Status s = CheckRoomToConvert(old, system, set); !s.ok()) return s;
-  log::Info("converting the store's files", {{"folder", set}, {"bytes", old.SizeBytes()}});
   mvcc::tables::Folder& folder = **opened;
   const std::unique_ptr<mvcc::SortedFiles> draft = mvcc::tables::FilesIn(*std::move(opened));
   if (MUTATION("conversion-published-early")) (void)folder.Publish();
@@ -81,12 +78,10 @@ Status CheckRoomToConvert(const mvcc::SortedFiles& old, env::FileSystem& system,
 Result<std::unique_ptr<mvcc::SortedFiles>> Convert(std::unique_ptr<mvcc::SortedFiles> old,
                                                    env::FileSystem& system, const std::string& set,
                                                    const mvcc::tables::Options& options) {
-  const std::lock_guard turn(options.table_cache->converting);
   if (Status s = WriteTables(*old, system, set, options); !s.ok()) return s;
-  log::Info("the store's files were converted to the current format", {{"folder", set}});
   old.reset();
   // This removes all that the manifest does not name.
   return mvcc::tables::Open(system, set, options);
 }
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert

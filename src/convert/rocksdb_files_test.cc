@@ -1,6 +1,6 @@
 // Small databases with the faults that a crash or a disk leaves. Those that the releases themselves
 // wrote are in tests/compatibility.
-#include "src/legacy/store/rocksdb_files.h"
+#include "src/convert/rocksdb_files.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -19,10 +19,11 @@
 #include <utility>
 #include <vector>
 
+#include "src/convert/converter.h"
 #include "src/env/posix/file.h"
-#include "src/legacy/store/conversion.h"
+#include "src/store/mvcc/tables/table_files.h"
 
-namespace cairn::legacy::rocksdb_files_test {
+namespace cairn::convert::rocksdb_files_test {
 namespace {
 
 class RocksDbTest : public ::testing::Test {
@@ -112,8 +113,8 @@ class RocksDbTest : public ::testing::Test {
   // The number of keys in the tables that a conversion makes.
   Result<int> Converted() {
     EXPECT_TRUE(IsRocksDb(system_, set_).value());
-    auto files = OpenRocksDbFiles(system_, set_);
-    if (files.ok()) files = Convert(*std::move(files), system_, set_, mvcc::tables::Options());
+    if (Status s = ConvertOldSet(set_); !s.ok()) return s;
+    const auto files = mvcc::tables::OpenToRead(system_, set_);
     if (!files.ok()) return files.status();
     EXPECT_FALSE(IsRocksDb(system_, set_).value());
     int keys = 0;
@@ -145,10 +146,17 @@ TEST_F(RocksDbTest, ReadingChangesNothingAndAConversionLeavesOnlyTables) {
   Write(2000);
   const auto before = Files();
   {
-    const auto files = OpenRocksDbFiles(system_, set_).value();
+    const auto files = OpenOldSet(set_).value();
     std::string value;
     EXPECT_FALSE(files->Get(mvcc::Family::kLatest, "1000", &value).value());
     EXPECT_TRUE(files->Get(mvcc::Family::kLatest, "1001", &value).value());
+    EXPECT_EQ(value, std::string(50, 'v'));
+    int next = 1500;
+    const auto cursor = files->NewCursor(mvcc::Family::kLatest);
+    for (cursor->Seek("1500"); cursor->Valid(); cursor->Next()) {
+      ASSERT_EQ(cursor->key(), std::to_string(next++));
+    }
+    EXPECT_EQ(next, 3000);
     EXPECT_GT(files->SizeBytes(), 100'000u);
     EXPECT_EQ(files->Verify(), OkStatus());
   }
@@ -197,20 +205,20 @@ TEST_F(RocksDbTest, AFlippedBitIsDamage) {
     bytes[bytes.size() / 2] ^= 1;
     std::ofstream(path, std::ios::binary) << bytes;
   }
-  EXPECT_EQ(OpenRocksDbFiles(system_, set_).value()->Verify().code(), StatusCode::kDataLoss);
+  EXPECT_EQ(OpenOldSet(set_).value()->Verify().code(), StatusCode::kDataLoss);
   ExpectDamagedAndLeftAsItIs();
 }
 
 // Otherwise a conversion would publish a part of the store.
 TEST_F(RocksDbTest, ACursorReportsATableThatItCannotRead) {
   WriteOneLevel();
-  auto parts = OpenRocksDbFiles(system_, set_).value()->Parts().value();
+  auto parts = OpenOldSet(set_).value()->Parts().value();
   ASSERT_EQ(parts.size(), 2u);
   std::ranges::sort(parts, {}, &mvcc::SortedFiles::Part::name);
   std::fstream(parts[1].name, std::ios::in | std::ios::out | std::ios::binary).seekp(100)
       << "damage";
   {
-    const auto files = OpenRocksDbFiles(system_, set_).value();
+    const auto files = OpenOldSet(set_).value();
     const auto cursor = files->NewCursor(mvcc::Family::kLatest);
     int keys = 0;
     for (cursor->Seek(""); cursor->Valid(); cursor->Next()) ++keys;
@@ -247,4 +255,4 @@ TEST_F(RocksDbTest, ADatabaseWithDataThatLacksAFamilyIsDamaged) {
 }
 
 }  // namespace
-}  // namespace cairn::legacy::rocksdb_files_test
+}  // namespace cairn::convert::rocksdb_files_test

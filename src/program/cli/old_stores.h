@@ -4,11 +4,11 @@
 
 #include "src/program/offline/offline.h"
 
-namespace cairn::legacy {
+namespace cairn::cli {
 
 // True: a release before 0.3 could still open it. An error, with what to do: its stores could not be
 // converted. `alone`: no other member could replace a damaged state. Changes no data.
 Result<bool> CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
                             bool alone);
 
-}  // namespace cairn::legacy
+}  // namespace cairn::cli

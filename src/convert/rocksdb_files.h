@@ -8,14 +8,11 @@
 #include "src/env/file.h"
 #include "src/store/mvcc/files/sorted_files.h"
 
-namespace cairn::legacy {
-
-// Also true if the set is damaged, or has the draft of a conversion beside it.
-Result<bool> IsRocksDb(env::FileSystem& system, const std::string& set);
+namespace cairn::convert {
 
 // The result takes no batches. Nothing on the disk changes, except that a torn record is cut off
 // (torn_manifest.h). RocksDB reads the real disk, not `system`. DataLoss: the set is damaged.
 Result<std::unique_ptr<mvcc::SortedFiles>> OpenRocksDbFiles(env::FileSystem& system,
                                                             const std::string& set);
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert

@@ -1,4 +1,4 @@
-#include "src/legacy/store/rocksdb_files.h"
+#include "src/convert/rocksdb_files.h"
 
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_reader.h>
@@ -12,9 +12,8 @@
 #include <vector>
 
 #include "src/base/check.h"
-#include "src/legacy/store/torn_manifest.h"
+#include "src/convert/torn_manifest.h"
 #include "src/store/mvcc/files/no_files.h"
-#include "src/store/mvcc/tables/table_files.h"
 
 #if defined(__SANITIZE_THREAD__)
 // The system's RocksDB is built without the sanitizer, which cannot see how RocksDB's threads
@@ -22,7 +21,7 @@
 extern "C" const char* __tsan_default_suppressions() { return "race:rocksdb::\n"; }  // NOLINT
 #endif
 
-namespace cairn::legacy {
+namespace cairn::convert {
 namespace {
 
 // In the order of Family. RocksDB insists on the last one.
@@ -162,14 +161,6 @@ bool IsSst(const std::string& name) { return name.ends_with(".sst"); }
 
 }  // namespace
 
-Result<bool> IsRocksDb(env::FileSystem& system, const std::string& set) {
-  if (mvcc::tables::IsIn(system, set)) return false;
-  const auto names = system.List(mvcc::DataFolder(set));
-  if (names.status().code() == StatusCode::kNotFound) return false;
-  if (!names.ok()) return names.status();
-  return std::ranges::count(*names, "CURRENT") > 0 || std::ranges::any_of(*names, IsSst);
-}
-
 Result<std::unique_ptr<mvcc::SortedFiles>> OpenRocksDbFiles(env::FileSystem& system,
                                                             const std::string& set) {
   const std::string folder = mvcc::DataFolder(set);
@@ -185,4 +176,4 @@ Result<std::unique_ptr<mvcc::SortedFiles>> OpenRocksDbFiles(env::FileSystem& sys
   return std::unique_ptr<mvcc::SortedFiles>(std::make_unique<mvcc::NoFiles>());
 }
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert

@@ -1,4 +1,4 @@
-#include "src/legacy/start/old_stores.h"
+#include "src/program/cli/old_stores.h"
 
 #include <algorithm>
 #include <map>
@@ -6,19 +6,18 @@
 #include <utility>
 
 #include "src/cluster/member/groups/group_folders.h"
-#include "src/legacy/store/conversion.h"
-#include "src/legacy/store/rocksdb_files.h"
+#include "src/convert/converter.h"
 #include "src/replication/wal/segment_files.h"
 #include "src/store/mvcc/files/files_home.h"
 
-namespace cairn::legacy {
+namespace cairn::cli {
 namespace {
 
 // Every start asks this, so it syncs nothing. A store that cannot be read must not stop the others.
 bool ShowsOldSet(env::FileSystem& files, const std::string& store) {
   const auto names = files.List(store);
   return names.ok() && std::ranges::any_of(*names, [&](const std::string& name) {
-           const Result<bool> is_old = IsRocksDb(files, store + "/" + name);
+           const Result<bool> is_old = convert::IsRocksDb(files, store + "/" + name);
            return is_old.ok() && *is_old;
          });
 }
@@ -36,7 +35,7 @@ Result<std::map<GroupId, mvcc::FilesHome>> FindOldStores(env::FileSystem& files,
     auto home = mvcc::FilesHome::Open(files, store);
     if (home.status().code() == StatusCode::kDataLoss) continue;  // the start repairs it
     if (!home.ok()) return home.status();
-    const Result<bool> is_old = IsRocksDb(files, home->current());
+    const Result<bool> is_old = convert::IsRocksDb(files, home->current());
     if (!is_old.ok()) return is_old.status();
     if (*is_old) old.emplace(group, *std::move(home));
   }
@@ -44,10 +43,10 @@ Result<std::map<GroupId, mvcc::FilesHome>> FindOldStores(env::FileSystem& files,
 }
 
 // Sets are converted one after another, so each needs room only for itself.
-Status CheckOldSet(env::FileSystem& files, const std::string& set, bool only_copy) {
-  const auto old = OpenRocksDbFiles(files, set);
-  Status found = old.ok() ? CheckRoomToConvert(**old, files, set) : old.status();
-  if (found.ok() && only_copy) found = (*old)->Verify();
+Status CheckOldSet(const mvcc::FilesHome& home, bool only_copy) {
+  // A set with a mark of damage is not converted. But the start reads it, to check the mark.
+  const Status found = home.damage() ? convert::FindConverter().status()
+                                     : convert::CheckConversion(home.current(), only_copy);
   const bool damaged = found.code() == StatusCode::kDataLoss;
   if (found.ok() || (damaged && !only_copy)) return OkStatus();
   const char* const advice = damaged ? "See `cairn verify`" : "Correct that";
@@ -69,11 +68,9 @@ Result<bool> CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder
   const auto lock = offline::LockFolder(files, folder);
   if (!lock.ok()) return lock.status();
   for (const auto& [group, home] : *old) {
-    if (home.damage()) continue;  // the earlier program does not use it either
-    const Status checked = CheckOldSet(files, home.current(), alone);
-    if (!checked.ok()) return checked;
+    if (Status s = CheckOldSet(home, alone); !s.ok()) return s;
   }
   return !marked;
 }
 
-}  // namespace cairn::legacy
+}  // namespace cairn::cli

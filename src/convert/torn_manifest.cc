@@ -1,4 +1,4 @@
-#include "src/legacy/store/torn_manifest.h"
+#include "src/convert/torn_manifest.h"
 
 #include <rocksdb/env.h>
 
@@ -11,7 +11,7 @@
 
 #include "src/base/log.h"
 
-namespace cairn::legacy {
+namespace cairn::convert {
 namespace {
 
 // The format of RocksDB's logs (db/log_format.h there): blocks of records, none of which crosses
@@ -99,4 +99,4 @@ bool CutTornManifest(const std::string& db_folder) {
   return true;
 }
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert

@@ -5,10 +5,10 @@
 
 #include <string>
 
-namespace cairn::legacy {
+namespace cairn::convert {
 
 // Cuts off such a record and all that follows it. True: there was one, and the manifest is durable
 // without it. False: nothing was changed. Records with any other damage stay.
 bool CutTornManifest(const std::string& db_folder);
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert

@@ -10,7 +10,7 @@
 #include "src/store/mvcc/files/sorted_files.h"
 #include "src/store/mvcc/tables/options.h"
 
-namespace cairn::legacy {
+namespace cairn::convert {
 
 // ResourceExhausted, with what is needed: the disk of `set` cannot hold tables beside `old`.
 Status CheckRoomToConvert(const mvcc::SortedFiles& old, env::FileSystem& system,
@@ -22,4 +22,4 @@ Result<std::unique_ptr<mvcc::SortedFiles>> Convert(std::unique_ptr<mvcc::SortedF
                                                    env::FileSystem& system, const std::string& set,
                                                    const mvcc::tables::Options& options);
 
-}  // namespace cairn::legacy
+}  // namespace cairn::convert
