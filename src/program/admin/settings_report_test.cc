@@ -8,9 +8,11 @@
 
 namespace cairn::admin::settings_report_test {
 
+constexpr config::SettingGroup kPlace{.place = "place"};
 constexpr auto kFlags = std::to_array<config::FlagSpec>({
-    {"wait", config::FlagKind::kDuration, "1m", config::FlagTopic::kOwn, ""},
-    {"place", config::FlagKind::kPath, "", config::FlagTopic::kOwn, ""},
+    {"wait", config::FlagKind::kDuration, "1m", config::FlagTopic::kOwn, "",
+     &config::kSingleSetting},
+    {"place", config::FlagKind::kPath, "", config::FlagTopic::kOwn, "", &kPlace},
 });
 
 class SettingsReportTest : public ::testing::Test {
@@ -37,7 +39,7 @@ class SettingsReportTest : public ::testing::Test {
     config::FlagValues none;
     none.table = &table_;
     monitor::Risks risks;
-    AddSettingRisks({none, {{"wait"}, {"place", nullptr, true}}, nullptr}, report_, &risks);
+    AddSettingRisks({none, nullptr}, report_, &risks);
     std::string told;
     for (const monitor::Risk& risk : risks) told += risk.finding.what + risk.finding.command;
     return told;

@@ -163,7 +163,8 @@ class SettingsService final : public frontend::Running {
       log::Info("using the cluster's settings", {{"settings", Join(taken, " ")}});
     taken_ = std::move(taken);
     member::StoreDefaults defaults = StoreDefaultsOf(resolved.taken);
-    // Other loops keep the former quota for a moment, so that one stays in doubt for good.
+    // Other loops use the former quota until the new one reaches them, and must not raise an alarm
+    // by it. So its flag stays true from now on, and the new quota gets a flag of its own.
     *quota_may_be_old_ = true;
     quota_may_be_old_ = std::make_shared<std::atomic<bool>>(!current_);
     if (!own_.contains(kQuotaSetting))

@@ -10,7 +10,6 @@
 #include "src/program/config/setting_rules.h"
 #include "src/program/data_node/data_node_command.h"
 #include "src/services/account/service.h"
-#include "src/services/backup/wiring/backup_flags.h"
 #include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
@@ -65,21 +64,6 @@ Status CheckAsFlags(const config::FlagValues& values) {
   return OkStatus();
 }
 
-std::vector<config::SettingGroup> AllSettings() {
-  std::vector<config::SettingGroup> groups = {{"auto-compaction-mode auto-compaction-retention"},
-                                              config::BackupSettings(),
-                                              {"certificate-hosts"},
-                                              {"certificate-lifetime"},
-                                              {"quota-backend-bytes"},
-                                              {"repair-after"},
-                                              {"scrub-interval"}};
-  // A build may leave out a service.
-  std::erase_if(groups, [](const config::SettingGroup& group) {
-    return AllFlags().Find(group.names.substr(0, group.names.find(' '))) == nullptr;
-  });
-  return groups;
-}
-
 }  // namespace
 
 bool AddService(frontend::Service (*make)()) {
@@ -131,7 +115,7 @@ Status ConfigureServices(const config::FlagValues& values, config::TextOfFile re
     if (!setup.ok()) return setup.status();
     member->services.push_back(std::make_shared<frontend::Setup>(*std::move(setup)));
   }
-  member->settings = std::make_shared<config::SettingRules>(values, AllSettings(), CheckAsFlags);
+  member->settings = std::make_shared<config::SettingRules>(values, CheckAsFlags);
   return OkStatus();
 }
 

@@ -99,6 +99,10 @@ TEST(Settings, AFlagWinsAndTakesItsWholeGroupAlong) {
   EXPECT_FALSE(rules->Own().contains("repair-after"));
 }
 
+TEST(Settings, SingleOnesDoNotFormAGroup) {
+  EXPECT_EQ(RulesWith({"--repair-after=1h"})->Own(), (Values{{"repair-after", "1h"}}));
+}
+
 TEST(Settings, ACopyOfAClusterTakesAllButThePlaces) {
   const auto resolved = RulesWith()->Resolve(
       {{"backup-repository", "/r"}, {"backup-every", "1m"}, {"repair-after", "1h"}}, false);

@@ -14,6 +14,8 @@ constexpr std::string_view kNoDiscovery =
     "there is no discovery, list the members in --initial-cluster";
 constexpr std::string_view kNoProxy = "there is no proxy mode";
 
+constexpr SettingGroup kCompactionSettings;
+
 constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"address", kText, "", kMember,
      "where others reach this machine; the member then serves all protocols on their usual ports, "
@@ -26,9 +28,11 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"audit-log-size", kText, "256MiB", kLog,
      "size limit of each of the four audit logs; refusals get at most 32 MiB"},
     {"auto-compaction-mode", kText, "periodic", kData,
-     "periodic or revision; whether the retention is a time or a number of revisions"},
+     "periodic or revision; whether the retention is a time or a number of revisions",
+     &kCompactionSettings},
     {"auto-compaction-retention", kText, "0", kData,
-     "how much history to keep: hours (or a duration such as 30m), or revisions; 0 keeps all"},
+     "how much history to keep: hours (or a duration such as 30m), or revisions; 0 keeps all",
+     &kCompactionSettings},
     {"auto-tls", kBool, "false", kClientTls,
      "use a self-signed certificate for https:// client URLs, unless --cert-file is given"},
     {"busy-store-rate", kInteger, "0", kClients,
@@ -171,7 +175,8 @@ constexpr std::array kFlags = std::to_array<FlagSpec>({
     {"proxy-write-timeout", kInteger, "5000", kNoEffect, kNoProxy},
     {"quota-backend-bytes", kInteger, "0", kData,
      "space quota of the default store, and of each named store or shard without its own; 0: 2 "
-     "GiB, below 0: no limit"},
+     "GiB, below 0: no limit",
+     &kSingleSetting},
     {"self-signed-cert-validity", kInteger, "1", kClientTls,
      "years for which --auto-tls and --peer-auto-tls make certificates"},
     {"snapshot-catchup-entries", kInteger, "", kData,

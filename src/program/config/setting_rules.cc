@@ -30,13 +30,16 @@ Status CheckSettingText(const FlagSpec& flag, const std::string& value) {
 
 }  // namespace
 
-SettingRules::SettingRules(FlagValues own, const std::vector<SettingGroup>& groups,
-                           const Check& check)
-    : own_(std::move(own)) {
-  groups_.reserve(groups.size());
-  for (const SettingGroup& group : groups) {
-    groups_.push_back({Split(group.names, ' '), group.check != nullptr ? Check(group.check) : check,
-                       group.names_place});
+SettingRules::SettingRules(FlagValues own, const Check& check) : own_(std::move(own)) {
+  for (const FlagSpec* flag : All()) {
+    const SettingGroup* const declared = flag->setting;
+    auto group = std::ranges::find(groups_, declared, &Group::declared);
+    if (group == groups_.end() || declared == &kSingleSetting) {
+      group = groups_.insert(
+          groups_.end(),
+          Group{declared, declared->check != nullptr ? Check(declared->check) : check});
+    }
+    group->names.push_back(flag->name);
   }
 }
 
@@ -54,7 +57,7 @@ bool SettingRules::IsOwn(const Group& group) const {
 std::vector<const FlagSpec*> SettingRules::All() const {
   std::vector<const FlagSpec*> all;
   for (const FlagSpec& flag : own_.table->all()) {
-    if (GroupOf(flag.name) != nullptr) all.push_back(&flag);
+    if (flag.setting != nullptr) all.push_back(&flag);
   }
   return all;
 }
@@ -69,12 +72,12 @@ SettingRules::Values SettingRules::Own() const {
 }
 
 bool SettingRules::IsPlace(std::string_view name) const {
-  return GoesWithPlace(name) && GroupOf(name)->names.front() == name;
+  return GoesWithPlace(name) && GroupOf(name)->declared->place == name;
 }
 
 bool SettingRules::GoesWithPlace(std::string_view name) const {
   const Group* const group = GroupOf(name);
-  return group != nullptr && group->names_place;
+  return group != nullptr && !group->declared->place.empty();
 }
 
 bool SettingRules::Same(std::string_view name, std::string_view a, std::string_view b) const {
@@ -141,8 +144,8 @@ SettingRules::Resolved SettingRules::Resolve(const Values& settings, bool with_p
   resolved.taken.table = own_.table;
   for (const Group& group : groups_) {
     if (IsOwn(group)) continue;
-    if (group.names_place && !with_places) {
-      const auto place = settings.find(std::string(group.names.front()));
+    if (!group.declared->place.empty() && !with_places) {
+      const auto place = settings.find(std::string(group.declared->place));
       if (place != settings.end()) resolved.paused.push_back(place->first + "=" + place->second);
       continue;
     }

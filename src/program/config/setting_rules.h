@@ -10,7 +10,6 @@
 
 #include "src/base/status.h"
 #include "src/services/frontend/config/flags.h"
-#include "src/services/frontend/config/setting_group.h"
 
 namespace cairn::config {
 
@@ -27,14 +26,14 @@ class SettingRules {
     std::vector<std::string> paused;    // the places that it would write to, as NAME=VALUE
   };
 
-  // The table of `own` has the flags of all groups. `check` is for groups without a check.
-  SettingRules(FlagValues own, const std::vector<SettingGroup>& groups, const Check& check);
+  // The table of `own` says which flags are settings. `check` is for groups without a check.
+  SettingRules(FlagValues own, const Check& check);
 
   // In order of name.
   std::vector<const FlagSpec*> All() const;
   // The member's values for all groups of which it was given a flag.
   Values Own() const;
-  // See SettingGroup::names_place.
+  // See SettingGroup::place.
   bool IsPlace(std::string_view name) const;
   bool GoesWithPlace(std::string_view name) const;
   // However they are spelled, such as 1h and 60m.
@@ -47,9 +46,9 @@ class SettingRules {
 
  private:
   struct Group {
-    std::vector<std::string_view> names;
+    const SettingGroup* declared;
     Check check;
-    bool names_place = false;
+    std::vector<std::string_view> names = {};
   };
 
   const Group* GroupOf(std::string_view name) const;

@@ -80,7 +80,7 @@ Status ReadAsSettings(env::FileSystem& files, const frontend::Invocation& call,
   for (const frontend::FlagGroup& group : call.command->flags) {
     for (const frontend::Flag& flag : group.flags) {
       rows.push_back({flag.names, KindOfValue(flag.value), flag.fallback, config::FlagTopic::kOwn,
-                      flag.help, /*adds_up=*/flag.value.ends_with("...")});
+                      flag.help, /*setting=*/nullptr, /*adds_up=*/flag.value.ends_with("...")});
     }
   }
   config::FlagTable table;

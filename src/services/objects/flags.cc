@@ -26,7 +26,7 @@ constexpr std::array kObjectsFlags = std::to_array<FlagSpec>({
     {"disk", kPaths, "", kOwn,
      "a folder for the bytes of objects; may be repeated (default with S3 or mounts: "
      "DATA-DIR.objects, or DATA-DIR/objects if DATA-DIR is a mount point)",
-     true},
+     /*setting=*/nullptr, /*adds_up=*/true},
     {"disk-copies", kInteger, "0", kOwn,
      "number of replicas while only this machine has disks; 0: up to 3, as far as they leave half "
      "of the room free"},
@@ -38,9 +38,10 @@ constexpr std::array kObjectsFlags = std::to_array<FlagSpec>({
     {"objects-trash-time", kDuration, "2m", kOwn,
      "how long a deleted object's data stays on the disks at least; backups may hold it longer"},
     {"repair-after", kDuration, "10m", kOwn,
-     "how long a disk may be unreachable before the cluster rebuilds its replicas elsewhere"},
+     "how long a disk may be unreachable before the cluster rebuilds its replicas elsewhere",
+     &kSingleSetting},
     {"scrub-interval", kDuration, "336h", kOwn,
-     "how often all bytes of objects are read and checked; 0: never"},
+     "how often all bytes of objects are read and checked; 0: never", &kSingleSetting},
     {"zone", kText, "", kOwn,
      "this machine's failure domain, such as a rack; replicas go to different zones if possible "
      "(default: the member's name)"},

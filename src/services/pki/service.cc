@@ -22,9 +22,10 @@ namespace {
 
 constexpr auto kPkiFlags = std::to_array<config::FlagSpec>({
     {"certificate-hosts", config::FlagKind::kList, "", config::FlagTopic::kOwn,
-     "more names and addresses for this member's certificates, such as a load balancer's"},
+     "more names and addresses for this member's certificates, such as a load balancer's",
+     &config::kSingleSetting},
     {"certificate-lifetime", config::FlagKind::kDuration, kDefaultLifetime, config::FlagTopic::kOwn,
-     "lifetime of the certificates that this member signs"},
+     "lifetime of the certificates that this member signs", &config::kSingleSetting},
     {"pki-dir", config::FlagKind::kPath, "", config::FlagTopic::kOwn,
      "folder with the CAs from `cairn init`; the member renews the certificates there"},
 });

@@ -8,23 +8,31 @@
 namespace cairn::config {
 namespace {
 
+Status CheckBackupSettings(const FlagValues& values) { return ParseBackup(values).status(); }
+
+constexpr SettingGroup kBackupSettings{.check = CheckBackupSettings, .place = "backup-repository"};
+
 constexpr std::array kBackupFlags = std::to_array<FlagSpec>({
     {"backup-check-every", FlagKind::kDuration, "720h", FlagTopic::kOwn,
      "the schedule reads all of the repository once in this time, a part after each backup; 0: "
-     "never"},
+     "never",
+     &kBackupSettings},
     {"backup-credentials-file", FlagKind::kPath, "", FlagTopic::kOwn,
-     "file with the variables AWS_... for a repository in S3 (default: those of the process)"},
+     "file with the variables AWS_... for a repository in S3 (default: those of the process)",
+     &kBackupSettings},
     {"backup-encryption-key-file", FlagKind::kPath, "", FlagTopic::kOwn,
-     "file with the repository's key or passphrase"},
-    {"backup-every", FlagKind::kDuration, "1h", FlagTopic::kOwn, "how often a backup begins"},
+     "file with the repository's key or passphrase", &kBackupSettings},
+    {"backup-every", FlagKind::kDuration, "1h", FlagTopic::kOwn, "how often a backup begins",
+     &kBackupSettings},
     {"backup-keep", FlagKind::kList, "last=10,hourly=24,daily=7,weekly=4", FlagTopic::kOwn,
-     "retention rule for these backups; all keeps every one"},
+     "retention rule for these backups; all keeps every one", &kBackupSettings},
     {"backup-limit-rate", FlagKind::kText, "", FlagTopic::kOwn,
-     "the most bytes that a backup saves in a second, such as 50MB"},
+     "the most bytes that a backup saves in a second, such as 50MB", &kBackupSettings},
     {"backup-plain", FlagKind::kBool, "false", FlagTopic::kOwn,
-     "a new repository needs no key, and is not encrypted; CAIRN_BACKUP_PLAIN=true means the same"},
+     "a new repository needs no key, and is not encrypted; CAIRN_BACKUP_PLAIN=true means the same",
+     &kBackupSettings},
     {"backup-repository", FlagKind::kPath, "", FlagTopic::kOwn,
-     "make backups into this folder, or into https://HOST/BUCKET/PREFIX"},
+     "make backups into this folder, or into https://HOST/BUCKET/PREFIX", &kBackupSettings},
 });
 
 Result<std::vector<std::string>> VariablesOf(const std::string& credentials_file, TextOfFile read) {
@@ -44,14 +52,6 @@ T OrRefuse(Reader& reader, std::string_view flag, const Result<T>& value) {
 }  // namespace
 
 FlagSet BackupFlags() { return {kBackupFlags, "Backups on a schedule:"}; }
-
-SettingGroup BackupSettings() {
-  return {.names =
-              "backup-repository backup-credentials-file backup-encryption-key-file backup-every "
-              "backup-keep backup-limit-rate backup-check-every backup-plain",
-          .check = [](const FlagValues& values) { return ParseBackup(values).status(); },
-          .names_place = true};
-}
 
 Result<backup::Access> BackupConfig::PresentAccess(env::FileSystem& files) const {
   const auto failed = [](const std::string& flag, const Status& why) {

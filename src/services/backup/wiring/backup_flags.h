@@ -6,7 +6,6 @@
 #include "src/services/backup/transfer/schedule.h"
 #include "src/services/backup/wiring/access.h"
 #include "src/services/frontend/config/flags.h"
-#include "src/services/frontend/config/setting_group.h"
 
 namespace cairn::config {
 
@@ -21,7 +20,6 @@ struct BackupConfig {
 };
 
 FlagSet BackupFlags();
-SettingGroup BackupSettings();
 // Reads no file, so `access` has only the place.
 Result<BackupConfig> ParseBackup(const FlagValues& values);
 // Also reads the files, and checks the credentials.

@@ -79,7 +79,7 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
      "the first election waits one whole timeout"},
     {"listen-store", kList, "", kClients,
      "addresses for the clients of named stores, as NAME=URL; comma-separated, or repeat the flag",
-     /*adds_up=*/true},
+     /*setting=*/nullptr, /*adds_up=*/true},
     {"log-output", kText, "default", kNoEffect, "renamed to --log-outputs in etcd 3.4"},
     {"log-package-levels", kText, "", kNoEffect, "use --log-level"},
     {"logger", kText, "zap", kNoEffect, "there is one logger, its lines are like zap's"},

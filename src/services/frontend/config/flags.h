@@ -44,6 +44,22 @@ enum class FlagTopic : uint8_t {
   kNoEffect,  // accepted, with a warning that it has no effect here
 };
 
+struct FlagValues;
+
+// A setting is a flag that the cluster can also keep for all members (docs/operating/settings.md).
+// Changes arrive in frontend::Running::OnSettings. Flags whose rows name the same group make sense
+// only together, so a member that is given one of them takes none from the cluster.
+struct SettingGroup {
+  // Checks what holds on every machine, so it reads no file. Null: the checks of a start do that.
+  Status (*check)(const FlagValues& values) = nullptr;
+  // The group's flag, if any, that names a place which members write to. A restored or recovered
+  // copy of the cluster leaves the group unused, until somebody sets that flag again.
+  std::string_view place = {};
+};
+
+// Each flag with this mark is a group of its own.
+inline constexpr SettingGroup kSingleSetting;
+
 struct FlagSpec {
   std::string_view name;
   FlagKind kind = FlagKind::kText;
@@ -51,7 +67,8 @@ struct FlagSpec {
   FlagTopic topic = FlagTopic::kNoEffect;
   // What it does, or why it has no effect.
   std::string_view help;
-  bool adds_up = false;  // a list that may be given again
+  const SettingGroup* setting = nullptr;  // null: only a flag
+  bool adds_up = false;                   // a list that may be given again
 };
 
 // A kind of file of settings. With these, a message can say that one was given in the place of
