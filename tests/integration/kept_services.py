@@ -136,8 +136,12 @@ class Services(JobsCluster, MountCluster):
         kept_data.unpack(self.release / "services.tar.xz", self.kept)
         self.key = self.buckets.key("owner")
         rewrite(self.worker.token, members=self.data_port)
+        # The second link of 0.3.0 has no password file of its own, so the first one's must consent.
+        shared = self.volume.link.with_suffix(".db.password")
+        with shared.open("a", encoding="utf-8") as file:
+            file.write(f"\ncairn-volume shop\nendpoints: {self.member.client_url()}\n")
         for link in (self.volume.link, self.volume.past):
-            rewrite(link, endpoints=self.member.client_url(), password_file=f"{self.volume.link}.password")
+            rewrite(link, endpoints=self.member.client_url(), password_file=shared)
 
     def read(self, with_files=True):
         """In a form that can be stored as JSON and compared. It changes nothing."""

@@ -724,32 +724,22 @@ class Links(OnVolume):
         link = self.new_link(user="ann", password_file=secret)
         self.assertIn("put these endpoints into ETCDCTL_ENDPOINTS", self.error_of(link))
         self.assertEqual(shell(link, "select count(*) from sqlite_schema", ETCDCTL_ENDPOINTS=ours), "0")
-        link = self.new_link(user="ann", password_file=others)
-        self.assertEqual(shell(link, "select count(*) from sqlite_schema"), "0")
 
-    def test_a_password_named_after_the_volume_or_user_goes_to_no_other_members(self):
-        for name in "shop.password", self.folder / "ann.password":
-            (self.folder / name).write_text("dummy\n", encoding="utf-8")
+    def test_a_refused_password_file_works_with_the_lines_that_the_refusal_names(self):
+        for name in "shop.password", "ann.password", f"{self.link.name}.password":
+            file = self.folder / name
+            file.write_text("dummy\n", encoding="utf-8")
             link = self.new_link(user="ann", password_file=name)
+            lines = re.search(r"add the lines `(.*?)` and `(.*?)` below the password", self.error_of(link)).groups()
+            file.write_text("\n".join(("dummy", *lines)), encoding="utf-8")
             self.assertEqual(shell(link, "select count(*) from sqlite_schema"), "0")
-            pathlib.Path(f"{link}-cairn").unlink()  # release 0.3.0 made none
-        self.assertIn("is not meant for these members", self.error_of(link, ETCDCTL_ENDPOINTS="127.0.0.1:1"))
-        (self.folder / "copy.password").write_text("dummy\n", encoding="utf-8")
+        # Its name alone would make shop.password this link's own.
         with socket.create_server(("127.0.0.1", 0)) as listener:
-            for name, user in ("shop.db", "shop"), ("other.db", "ann"), ("other.db", "copy"), ("shop", "shop"):
-                other = volumes.write_link(self.folder / name, "shop", [], user=user, password_file=f"{user}.password",
-                                           endpoints=f"127.0.0.1:{listener.getsockname()[1]}", timeout="1s")
-                self.assertRegex(self.error_of(other, CAIRN_SQLITE_LOG=""), "uses this password for others; if you")
-                other.unlink()
+            other = volumes.write_link(self.folder / "shop", "shop", [], user="ann", password_file="shop.password",
+                                       endpoints=f"127.0.0.1:{listener.getsockname()[1]}", timeout="1s")
+            self.assertIn("is not meant for these members", self.error_of(other))
             listener.setblocking(False)
             self.assertRaises(BlockingIOError, listener.accept)
-
-    def test_the_search_for_other_links_drops_no_lock(self):
-        (self.folder / "shop.password").write_text("dummy\n", encoding="utf-8")
-        local = self.folder / "local.db"
-        self.connect(local).executescript("pragma page_size=512; create table t(x); create table u(x); begin exclusive")
-        self.connect(self.new_link(user="ann", password_file="shop.password"))
-        self.assertIn("locked", shell(local, ".timeout 0", "select * from t", check=False).stderr)
 
     def test_a_link_that_cannot_be_written_only_reads(self):
         made = self.folder / "made.db"

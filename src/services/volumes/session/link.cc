@@ -129,6 +129,18 @@ bool HasRelativeSocket(const LinkFile& link) {
   });
 }
 
+// Whether `link` reaches no host that `allowed` does not reach.
+bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
+  if (HasRelativeSocket(link) || link.endpoints.empty()) return false;
+  // Without a check of its certificate, any host can answer in the name of an endpoint.
+  if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
+  return std::ranges::all_of(link.endpoints, [&allowed](const membership::Url& url) {
+    return std::ranges::any_of(allowed.endpoints, [&url](const membership::Url& other) {
+      return other.ToAddress().text == url.ToAddress().text;
+    });
+  });
+}
+
 std::string DurationText(env::Duration duration) {
   if (duration % env::seconds(1) == env::Duration(0)) {
     return std::to_string(duration / env::seconds(1)) + "s";
@@ -259,17 +271,6 @@ Result<LinkFile> WithClientFile(LinkFile link, const config::ClientFile& file) {
   link.user = file.user;
   link.password_file = file.password_file;
   return link;
-}
-
-bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link) {
-  if (HasRelativeSocket(link) || link.endpoints.empty()) return false;
-  // Without a check of its certificate, any host can answer in the name of an endpoint.
-  if (link.insecure_skip_tls_verify && !allowed.insecure_skip_tls_verify) return false;
-  return std::ranges::all_of(link.endpoints, [&allowed](const membership::Url& url) {
-    return std::ranges::any_of(allowed.endpoints, [&url](const membership::Url& other) {
-      return other.ToAddress().text == url.ToAddress().text;
-    });
-  });
 }
 
 Status CheckConsent(std::string_view password_file_text, const LinkFile& link) {

@@ -4,7 +4,7 @@
 //     cairn-volume shop
 //     endpoints: http://10.0.0.1:2379,http://10.0.0.2:2379
 //     user: shop
-//     password-file: shop.password
+//     password-file: shop.db.password
 #pragma once
 
 #include <cstddef>
@@ -40,8 +40,7 @@ struct LinkFile {
   env::Duration max_stale{0};
   env::Duration timeout = env::seconds(30);
   int64_t cache = 32 << 20;  // bytes
-  // A program that may not write the link file only reads the volume. The line has no value, because
-  // libraries of 0.4.0 skip such lines, and refuse other unknown ones.
+  // A program that may not write the link file only reads the volume. The line has no value.
   bool obey_permissions = false;
   std::string written_as;  // its own path at that time, which reveals a copy; may be empty
 
@@ -73,8 +72,6 @@ Status CheckConsent(std::string_view password_file_text, const LinkFile& link);
 // Or the program's environment, which no stranger writes, lists all endpoints in this variable.
 inline constexpr char kEndpointsVariable[] = "ETCDCTL_ENDPOINTS";
 bool ListsAllEndpoints(std::string_view list, const LinkFile& link);
-// Whether `link` reaches no host that `allowed` does not reach.
-bool HasAllEndpoints(const LinkFile& allowed, const LinkFile& link);
 
 // "2027-01-05T09:00Z", also with seconds, their fractions, a blank for the T, or an offset such as
 // +01:00. Gives nanoseconds since 1970. A time without a zone is refused, with advice.

@@ -45,7 +45,7 @@ int Database::Open(std::string_view link, bool immutable, bool writable) {
   auto taken = WaitingSession::Take(path_, link);
   if (!taken.ok()) return Fail(taken.status(), SQLITE_CANTOPEN);
   waiting_ = *std::move(taken);
-  // Without that setting, a link on a read-only mount writes, as programs of 0.4.0 expect.
+  // Without that setting, a link on a read-only mount, such as a ConfigMap, can still write.
   read_only_ = waiting_->link().at.has_value() || (waiting_->link().obey_permissions && !writable);
   DropInherited();
   // SQLite reads the page size without a lock. That of a parked session will do.

@@ -1,11 +1,6 @@
 #include "src/services/volumes/sqlite/password_file.h"
 
-#include <sys/stat.h>
-
 #include <cstdlib>
-#include <set>
-#include <utility>
-#include <vector>
 
 #include "src/base/invalid.h"
 #include "src/env/posix/file.h"
@@ -16,8 +11,6 @@ namespace {
 
 using env::posix::PosixFileSystem;
 using env::posix::RealPath;
-
-constexpr size_t kMostNeighbours = 10'000;
 
 Result<std::string> ReadBeginning(const std::string& path) {
   auto file = PosixFileSystem().Open(path, env::OpenMode::kRead);
@@ -33,134 +26,18 @@ std::string PasswordIn(std::string_view lines) {
   return text.substr(0, text.find('\n'));
 }
 
-// A link file, with real paths.
-struct PlacedLink {
-  std::string PasswordPath() const {
-    return RealPath(InFolder(env::ParentOf(path), link.password_file));
-  }
-  // Whether its password lies beside it as VOLUME.password or USER.password, as in release 0.3.0.
-  bool UsesNamedFile() const {
-    const auto is_named = [this](const std::string& name) {
-      return name.find_first_of("./") == std::string::npos &&
-             PasswordPath() == OwnPasswordFile(path.substr(0, path.rfind('/') + 1) + name);
-    };
-    return is_named(link.volume) || is_named(link.user);
-  }
-
-  std::string path;
-  LinkFile link;
-};
-
-// The link files of one folder that have a password.
-class Neighbours {
- public:
-  explicit Neighbours(const std::string& folder) {
-    const auto descriptors = PosixFileSystem().List("/proc/self/fd");
-    const auto names = descriptors.ok() ? PosixFileSystem().List(folder) : descriptors;
-    if (!names.ok() || names->size() > kMostNeighbours) {
-      complete_ = names.ok() ? Invalid("its folder has too many files") : names.status();
-      return;
-    }
-    for (const std::string& number : *descriptors) {
-      struct stat file {};
-      if (::stat(("/proc/self/fd/" + number).c_str(), &file) == 0)
-        open_.emplace(file.st_dev, file.st_ino);
-    }
-    for (const std::string& name : *names) Add(InFolder(folder, name));
-  }
-
-  const std::vector<PlacedLink>& links() const { return links_; }
-  // An error says why there may be more.
-  const Status& complete() const { return complete_; }
-
-  bool HasPassword(const PlacedLink& other, const std::string& password) const {
-    const std::string path = other.PasswordPath();
-    if (!MayRead(path)) return false;
-    const Result<std::string> lines = ReadBeginning(path);
-    return lines.ok() && PasswordIn(*lines) == password;
-  }
-
- private:
-  // Closing a file drops all locks that the process has on it. So we leave alone what the program
-  // has open, and what has the size of a database, which another thread may open at any time.
-  bool MayRead(const std::string& path) const {
-    struct stat file {};
-    if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode) ||
-        static_cast<size_t>(file.st_size) > kMaxLinkBytes) {
-      return false;
-    }
-    return (file.st_size % 1024 != 0 && !open_.contains({file.st_dev, file.st_ino})) ||
-           path.ends_with(OwnPasswordFile("")) || PosixFileSystem().Exists(MarkerOf(path));
-  }
-
-  void Add(const std::string& path) {
-    if (path.ends_with(MarkerOf("")) || path.ends_with(OwnPasswordFile("")) || !MayRead(path))
-      return;
-    const Result<std::string> text = ReadBeginning(path);
-    if (text.ok() ? !IsLink(*text) : text.status().code() == StatusCode::kNotFound) return;
-    Result<LinkFile> link = text.ok() ? ParseLink(*text) : text.status();
-    if (!link.ok()) {
-      complete_ = text.ok() ? Invalid(path + ": " + link.status().message()) : text.status();
-    } else if (!link->password_file.empty()) {
-      links_.push_back({RealPath(path), *std::move(link)});
-    }
-  }
-
-  std::set<std::pair<dev_t, ino_t>> open_;
-  std::vector<PlacedLink> links_;
-  Status complete_;
-};
-
-Status UsedElsewhere(const PlacedLink& other) {
-  return Invalid("is not meant for these members: " + other.path +
-                 " uses this password for others");
+// Both paths are real ones. Owner and mode prove nothing: a downloaded link is the user's own, and
+// archives keep any mode.
+bool IsOwnFile(const std::string& link_path, const std::string& file, std::string_view lines) {
+  if (file != OwnPasswordFile(link_path)) return false;
+  // A stranger may have called a link `shop`, to get the shop.password that consents to shop.db.
+  const bool has_extension = link_path.find('.', link_path.rfind('/')) != std::string::npos;
+  return has_extension || !IsLink(config::PlainText(lines).substr(PasswordIn(lines).size()));
 }
 
-// `file` is some link's own by its name. But a stranger may have called that link `shop`, to get the
-// shop.password of shop.db.
-Status CheckOwnFile(const PlacedLink& self, const std::string& file) {
-  if (file.find('.', file.rfind('/')) != file.rfind('.')) return OkStatus();
-  const Neighbours neighbours(env::ParentOf(file));
-  for (const PlacedLink& other : neighbours.links()) {
-    if (other.path != self.path && other.PasswordPath() == file && other.UsesNamedFile() &&
-        !HasAllEndpoints(other.link, self.link)) {
-      return UsedElsewhere(other);
-    }
-  }
-  return OkStatus();
-}
-
-// A stranger can name any volume and user, so only the other links tell whose password this is. We
-// compare contents, because `cairn volume link` copies a password and leaves the original.
-Status CheckNamedFile(const PlacedLink& self, const std::string& password) {
-  const Neighbours neighbours(env::ParentOf(self.path));
-  for (const PlacedLink& other : neighbours.links()) {
-    if (other.path == self.path || HasAllEndpoints(other.link, self.link)) continue;
-    if (other.PasswordPath() == self.PasswordPath() || neighbours.HasPassword(other, password))
-      return UsedElsewhere(other);
-  }
-  if (neighbours.complete().ok()) return OkStatus();
-  return Invalid("may belong to another link file: " + neighbours.complete().message());
-}
-
-// Owner and mode prove nothing: a downloaded link is the user's own, and archives keep any mode. The
-// error continues a sentence that begins with the file's name.
-Status CheckWithoutConsent(const PlacedLink& self, const std::string& lines) {
-  const char* const variable = std::getenv(kEndpointsVariable);
-  const std::string_view known = variable != nullptr ? variable : "";
-  if (ListsAllEndpoints(known, self.link)) return OkStatus();
-  const std::string file = self.PasswordPath(), owner = file.substr(0, file.rfind('.'));
-  if (file == OwnPasswordFile(self.path)) return CheckOwnFile(self, file);
-  // Another link's own file goes to the members of that link anyway.
-  if (file == OwnPasswordFile(RealPath(owner))) {
-    const Result<std::string> text = ReadBeginning(owner);
-    if (text.ok() && CheckConsent("\n" + config::PlainText(*text), self.link).ok())
-      return CheckOwnFile(self, file);
-  }
-  const bool meant_for_others = !known.empty() || PosixFileSystem().Exists(MarkerOf(owner)) ||
-                                IsLink(config::PlainText(lines).substr(PasswordIn(lines).size()));
-  if (meant_for_others || !self.UsesNamedFile()) return Invalid("is not meant for these members");
-  return CheckNamedFile(self, PasswordIn(lines));
+bool EnvironmentLists(const LinkFile& link) {
+  const char* const list = std::getenv(kEndpointsVariable);
+  return list != nullptr && ListsAllEndpoints(list, link);
 }
 
 Status FollowClientFile(LinkFile& link) {
@@ -195,9 +72,11 @@ Result<std::string> ReadLogin(LinkFile& link, const std::string& link_path) {
   if (path.empty()) return std::string();
   const Result<std::string> lines = ReadBeginning(path);
   if (!lines.ok()) return Invalid("password-file: " + lines.status().message());
-  if (const Status consent = CheckConsent(*lines, link); !follows && !consent.ok()) {
-    if (Status s = CheckWithoutConsent({RealPath(link_path), link}, *lines); !s.ok())
-      return Invalid("password-file: " + path + " " + s.message() + "; " + consent.message());
+  if (!follows && !IsOwnFile(RealPath(link_path), RealPath(path), *lines) &&
+      !EnvironmentLists(link)) {
+    if (const Status consent = CheckConsent(*lines, link); !consent.ok())
+      return Invalid("password-file: " + path + " is not meant for these members; " +
+                     consent.message());
   }
   std::string password = PasswordIn(*lines);
   if (password.empty()) return Invalid("password-file: the first line of " + path + " is empty");
