@@ -107,6 +107,14 @@ bool CacheGate::IsRaisingSize(Ino ino, const Known& known) const {
          context_.executor.Now() < it->second.answered + context_.options.drop_timeout;
 }
 
+PageRisk CacheGate::RiskOf(Ino ino, const Known& known, const Inode& inode) const {
+  const bool has_good_pages = known.has_pages && !known.has_stale_pages;
+  const bool has_old_mtime = known.mtime != 0 && known.mtime != inode.mtime;
+  const bool by_mtime = has_good_pages && has_old_mtime && known.old_mtime_replies_left > 0;
+  if (IsRaisingSize(ino, known)) return by_mtime ? PageRisk::kBoth : PageRisk::kSize;
+  return by_mtime ? PageRisk::kMtime : PageRisk::kNone;
+}
+
 Attributes CacheGate::GiveAttributes(Ino ino, Use use) {
   const Inode& inode = cache_.InodeOf(ino);
   Attributes given{ino, &inode};
@@ -116,23 +124,28 @@ Attributes CacheGate::GiveAttributes(Ino ino, Use use) {
   if (const uint32_t access = AccessHash(inode); known.access != access)
     known.access = use == Use::kSet ? access : 0;
   if (use == Use::kNewName && known.lookups > 1) known.may_get_old_size = true;
-  // The kernel may keep its own attributes only if it is sure to have all that it acts on.
-  const bool can_keep = known.access != 0 && known.least_size == inode.size;
-  if ((use == Use::kRead || (use == Use::kStat && can_keep)) && IsRaisingSize(ino, known)) {
-    given.only_for_caller = true;
-    return given;
-  }
-  const bool can_hide = use == Use::kStat ? can_keep : use != Use::kSet;
-  if (can_hide && known.old_mtime_replies_left > 0 && known.has_pages && !known.has_stale_pages &&
-      known.mtime != 0 && known.mtime != inode.mtime) {
-    --known.old_mtime_replies_left;
-    given.only_for_caller = use == Use::kStat;
-    if (!given.only_for_caller) given.mtime = known.mtime;
-    if (!MUTATION("mount-hidden-mtime-cached")) return given;
+
+  const bool is_current = known.access != 0 && known.least_size == inode.size;
+  const AttributeReply reply = ChooseAttributeReply(use, RiskOf(ino, known, inode), is_current);
+  using enum AttributeReply;
+  given.only_for_caller = reply == kHideSize || reply == kHideMtime;
+  if (reply == kOldMtime) given.mtime = known.mtime;
+  switch (reply) {
+    case kHideSize:
+      return given;
+    case kHideMtime:
+    case kOldMtime:
+      --known.old_mtime_replies_left;
+      if (MUTATION("mount-hidden-mtime-cached")) break;
+      return given;
+    case kUncached:
+      known.mtime = inode.mtime;
+      return given;
+    case kCached:
+      break;
   }
   known.mtime = inode.mtime;
-  if (use == Use::kNewName || use == Use::kSet || IsShut(ino, inode) || !cache_.IsCounted(ino))
-    return given;
+  if (IsShut(ino, inode) || !cache_.IsCounted(ino)) return given;
   known.has_attributes = true;
   given.timeout = link_.cache_timeout();
   return given;
@@ -334,8 +347,6 @@ void CacheGate::Sweep() {
 
 // Mappings, `sendfile` and appends go by the kernel's size, and never make it ask. So the mount asks.
 void CacheGate::RefreshSize(Ino ino) {
-  // Without that format, a request would end the session of a writer that is away.
-  if (!link_.space().upgraded) return;
   calls_.Start({}, [this, ino, passage = Passage()](Call& call) mutable {
     if (!IsOpen(ino) || passage.round != 0) return 0;
     const Inode* inode = cache_.Get(call, ino);

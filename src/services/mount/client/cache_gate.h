@@ -25,6 +25,7 @@
 #include <string>
 #include <string_view>
 
+#include "src/services/mount/client/attribute_reply.h"
 #include "src/services/mount/client/cache.h"
 
 namespace cairn::mount {
@@ -38,14 +39,7 @@ class CacheGate {
     uint64_t size = 0;  // of the file, when that was asked for
   };
 
-  // What the kernel does with the attributes in a reply.
-  enum class Use : uint8_t {
-    kKernel,   // it keeps them, and shows them only until their timeout
-    kRead,     // likewise, and the request is a GETATTR with a handle
-    kStat,     // it may also pass them on at once
-    kNewName,  // it may apply them late, so they get no timeout
-    kSet,      // likewise, but it drops no pages for them
-  };
+  using Use = AttributeUse;
 
   struct Written {
     uint64_t offset, length;
@@ -196,6 +190,7 @@ class CacheGate {
   Padding* CachedPadding(Ino ino);
   bool TakeOvertakingReads(const Call& call, Ino ino, const Written& write);
   bool IsRaisingSize(Ino ino, const Known& known) const;
+  PageRisk RiskOf(Ino ino, const Known& known, const Inode& inode) const;
 
   Context& context_;
   GatewaySession& link_;
