@@ -6,7 +6,6 @@ import hashlib
 import json
 import os
 import pathlib
-import re
 import socket
 import stat
 import subprocess
@@ -110,7 +109,6 @@ class Copies(unittest.TestCase):
         self.home = self.cluster.mount("home")
         populate(self.home)
         self.tree = describe(self.home.path)
-        wait_for(lambda: not re.search(r"records +0 ", self.fs("status", "home")), "format version 5")
 
     def backup(self, target, *flags):
         done = run_cairn("backup", target, *flags, f"--endpoints={self.cluster.endpoints()}", "--command-timeout=60s")

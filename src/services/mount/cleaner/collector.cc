@@ -33,7 +33,6 @@ Collector::Pass Collector::Open(Job& job) {
   if (!fresh.ok()) co_return fresh;
   // Only a cmd::Fill may open it. This one marks it as incomplete.
   if (!parts_.own.record().origin.empty() && parts_.machine.head().life == 0) {
-    if (!parts_.Allows(version::kFilledFileSystems)) co_return OkStatus();
     const Command mark = cmd::Fill();
     co_return co_await parts_.Propose(mark);
   }
@@ -54,7 +53,7 @@ Collector::Pass Collector::Open(Job& job) {
     job.Advance(segments.size());
   }
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
-                       parts_.executor.UnixNanos(), parts_.Allows(version::kUpgradedFileSystems)};
+                       parts_.executor.UnixNanos(), /*upgraded=*/true};
   co_return co_await parts_.Propose(open);
 }
 
@@ -67,16 +66,13 @@ Collector::Pass Collector::AwaitFill(Job&) {
                    "it makes no progress; if it has ended, run it again or use `cairn fs rm`");
 }
 
+// A new file system needs it too. An Open cannot switch the rules on, because 0.5.0 must read it.
 Collector::Pass Collector::Upgrade(Job& job) {
-  if (!parts_.Allows(version::kUpgradedFileSystems)) co_return OkStatus();
-  const cmd::Upgrade upgrade{.merges = parts_.Allows(kMergeVersion),
-                             .locking_readers = parts_.Allows(kLockingReadersVersion)};
-  const Head& head = parts_.machine.head();
-  const auto is_done = [&] {
-    return head.counted == UINT64_MAX && (head.merges || !upgrade.merges) &&
-           (head.locking_readers || !upgrade.locking_readers);
-  };
-  for (; !is_done(); job.Advance()) {
+  const version::Versions& versions = parts_.own.versions();
+  const Machine& machine = parts_.machine;
+  for (; machine.head().counted != UINT64_MAX || !machine.HasNewestRules(versions); job.Advance()) {
+    const cmd::Upgrade upgrade{.merges = true,
+                               .locking_readers = versions.Allows(kLockingReadersVersion)};
     const Status counted = co_await parts_.Propose(upgrade);
     if (!counted.ok()) co_return counted;
   }

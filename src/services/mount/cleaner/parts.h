@@ -48,7 +48,6 @@ struct CleanerParts {
   GroupId group = own.id();
   NodeId self = host.self();
 
-  bool Allows(version::Version format) const { return own.versions().Allows(format); }
   env::Time Deadline() const { return executor.Now() + options.request_timeout; }
   bool IsOpen() const { return machine.IsOpenIn(cluster); }
   env::Future<Status> Propose(const Command& command) const {

@@ -69,9 +69,7 @@ class Cache::Editor final : public Records {
     range = {ino, offset, length};
     // Apply counts exactly if the file has no holes, or nothing else.
     Node& node = cache_.nodes_.at(ino);
-    if (node.inode.stored != node.inode.size && node.inode.stored != 0 &&
-        cache_.link_.space().upgraded)
-      node.counted = false;
+    if (node.inode.stored != node.inode.size && node.inode.stored != 0) node.counted = false;
   }
 
   Journal::Inodes changed;
@@ -303,7 +301,7 @@ bool Cache::Find(Call& call, Ino directory, std::string_view name, std::optional
                  bool in_order) {
   const Listing& listing = DirectoryOf(directory).listing;
   if (directory == wire::kSnapshotsIno) {
-    if (KeepsSnapshots() && listing.Find(name, entry) && *entry) return true;
+    if (listing.Find(name, entry) && *entry) return true;
     if (!RefreshSnapshots(call)) return false;
   }
   if (listing.Find(name, entry)) return true;

@@ -46,8 +46,6 @@ class Cache {
   // As Listing::Walk. It waits only if it cannot visit anything.
   bool Walk(Call& call, Ino directory, std::string_view after,
             absl::FunctionRef<bool(std::string_view, Entry)> visit);
-  // The call holds wire::kSnapshotsIno. Whether that is a real lock, which keeps snapshots from being removed.
-  bool KeepsSnapshots() const { return locks_.Find({wire::kSnapshotsIno})->grant != 0; }
   const Inode& InodeOf(Ino ino) const { return nodes_.at(ino).inode; }
   const Xattrs& XattrsOf(Ino ino) const;
   Reader::File FileOf(Ino ino) const;

@@ -35,15 +35,13 @@ struct ScriptedGateway final : wire::Channel::Handler {
   void Answer(const wire::Hello& hello) {
     control = &channels.back();
     if (refusal) return Send(*refusal);
-    if (hello.version > version) return Send(wire::Farewell{wire::Farewell::Cause::kVersion});
     if (hello.password != password) return Send(wire::Farewell{wire::Farewell::Cause::kDenied});
     if (hello.session == SessionId()) ++session.value, applied = 0;
     Send(wire::Welcome{{life, 1}, session, applied, 10'000, hello.read_only, "", root});
   }
   void Answer(const wire::KeepAlive& ask) {
-    Send(wire::Alive{
-        returning ? 0 : ask.call,
-        {.full = full, .upgraded = !full_subtrees.empty(), .full_subtrees = full_subtrees}});
+    Send(wire::Alive{returning ? 0 : ask.call,
+                     {.full = full, .upgraded = upgraded, .full_subtrees = full_subtrees}});
   }
   void Answer(const wire::Release& release) {
     for (const wire::Release::Lock& lock : release.locks) kept[lock.id.ino] = lock.keep;
@@ -56,10 +54,6 @@ struct ScriptedGateway final : wire::Channel::Handler {
   }
   void Answer(const wire::LockRequest& request) {
     for (const wire::LockRequest::Lock& lock : request.locks) {
-      if (lock.id.ino == wire::kSnapshotsIno && !locks_snapshots) {
-        Send(wire::Granted{.id = lock.id, .gone = true});
-        continue;
-      }
       Inode inode{.mode = 0100640, .uid = 1, .gid = 1, .links = 1};
       inode.stored = inode.size = file_bytes;
       if (lock.id.ino == kRootIno) inode = {.mode = 040777, .links = 2, .size = files};
@@ -92,9 +86,8 @@ struct ScriptedGateway final : wire::Channel::Handler {
   uint64_t life = 1;
   Ino root = kRootIno;
   std::map<Ino, Inode> inodes;  // that differ; with mode 0, it is gone
-  uint32_t version = wire::kProtocolVersion;
   bool silent = false, confirms = true, full = false, returning = false, extra_grant = false;
-  bool locks_snapshots = true;
+  bool upgraded = true;
   std::vector<std::pair<std::string, Entry>> snapshots;
   std::vector<Ino> full_subtrees;
   std::optional<wire::Farewell> refusal;
@@ -269,10 +262,11 @@ TEST_F(Mount, SaysWhatToDoIfNoMemberAnswers) {
   EXPECT_NE(status.message().find("--listen-mount-urls"), std::string::npos) << status;
 }
 
-TEST_F(Mount, SpeaksTheVersionOfAnOldGateway) {
-  gateway_->version = 1;
-  ASSERT_EQ(Start(), OkStatus());
-  EXPECT_EQ(Create("f"), 0);
+TEST_F(Mount, RefusesAFileSystemOfFormat4) {
+  options_.gateways = {{"a:1"}};
+  gateway_->upgraded = false;
+  const Status status = Start();
+  EXPECT_NE(status.message().find("upgrade all members"), std::string::npos) << status;
 }
 
 TEST_F(Mount, PassesARefusalOn) {
@@ -634,20 +628,6 @@ TEST_F(Mount, MappedPagesWithoutRoomAreSavedOrReported) {
   EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
 }
 
-TEST_F(Mount, SendsNothingNewBeforeTheUpgrade) {
-  gateway_->files = 1;
-  ASSERT_TRUE(Start().ok());
-  EXPECT_EQ(Create(""), EOPNOTSUPP);
-  EXPECT_EQ(Do([&] { client_->SetXattr(kRequest, kRootIno, "system.posix_acl_default", "", 0); }),
-            EOPNOTSUPP);
-  EXPECT_EQ(
-      Do([&] { client_->Rename(kRequest, kRootIno, NameOf(0), kRootIno, "b", kRenameWhiteout); }),
-      EINVAL);
-  ASSERT_EQ(Create(NameOf(0)), 0);
-  EXPECT_EQ(Do([&] { client_->Seek(kRequest, handle(), 0, true); }), 0);
-  EXPECT_EQ(gateway_->Count<wire::Change>() + gateway_->Count<wire::Seek>(), 0u);
-}
-
 TEST_F(Mount, AListingSeeksBothWays) {
   gateway_->files = 9;
   options_.list_page = 3;
@@ -803,13 +783,16 @@ TEST_F(Mount, AnAppendAtAStaleEndCorrectsTheKernelsSize) {
   ASSERT_EQ(Write(10, {.append = true}), 0);
   EXPECT_EQ(client_->stats().sizes_stored, 0u);
   gateway_->file_bytes = 50;
-  Do([&] { gateway_->Send(wire::Revoke{{Ino(kFirstFile)}, gateway_->grant}); });
+  Do(
+      [&] {
+        gateway_->Send(wire::Revoke{{Ino(kFirstFile)}, gateway_->grant});
+      },
+      env::milliseconds(100));  // before the mount refreshes the size by itself
   ASSERT_EQ(Write(20, {.append = true}), 0);
   EXPECT_EQ(client_->stats().sizes_stored, 1u);
 }
 
 TEST_F(Mount, TellsTheKernelUnaskedThatAnOpenFileHasGrown) {
-  gateway_->full_subtrees = {Ino(7)};  // only an upgraded file system has them
   OpenShortFile(kOpenReadOnly);
   gateway_->file_bytes = 50;
   Do([&] { gateway_->Send(wire::Revoke{{Ino(kFirstFile)}, gateway_->grant}); }, seconds(3));
@@ -838,18 +821,6 @@ TEST_F(Mount, CachesTheNamesOfSnapshotsOnlyUnderTheirLock) {
   EXPECT_EQ(lists_for("monday"), 1u);
   world_.RunFor(seconds(12));
   EXPECT_EQ(gateway_->kept.erase(wire::kSnapshotsIno), 1u);
-
-  gateway_->locks_snapshots = false;
-  EXPECT_EQ(lists_for("monday"), 1u);
-  EXPECT_EQ(lists_for("monday"), 1u);
-
-  // The file system is upgraded while a program keeps using the folder.
-  gateway_->locks_snapshots = true;
-  for (int i = 0; i < 5; ++i) {
-    world_.RunFor(seconds(1));
-    lists_for("monday");
-  }
-  EXPECT_EQ(lists_for("monday"), 0u);
 }
 
 TEST(SnapshotInodes, NumbersDoNotDependOnTheOrderOfUse) {

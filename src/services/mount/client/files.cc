@@ -98,8 +98,7 @@ int FindGrowth(ClientParts& p, Call& call, const item::Write& write, Cache::Seek
   uint64_t hole = write.offset;
   if (inode.stored == inode.size && p.cache.IsCounted(write.ino)) {
     hole = inode.size;
-  } else if (hole < inode.size && p.link.space().upgraded &&
-             p.quota.Check(inode, write.length) != 0) {
+  } else if (hole < inode.size && p.quota.Check(inode, write.length) != 0) {
     if (const int error = p.cache.Seek(call, write.ino, /*hole=*/true, seeking, &hole))
       return error;
   }
@@ -292,7 +291,7 @@ void Client::Seek(Request request, HandleId handle, uint64_t offset, bool hole) 
     if (inode == nullptr) return kLacking;
     if (offset >= inode->size) return ENXIO;
     uint64_t found = hole ? inode->size : offset;
-    if (p.link.space().upgraded && (inode->stored < inode->size || !p.cache.IsCounted(file->ino))) {
+    if (inode->stored < inode->size || !p.cache.IsCounted(file->ino)) {
       // A dirty page of a mapping may lie in a hole. A drop writes it back.
       if (seeking == nullptr && p.gate.MayBeMapped(file->ino)) {
         if (passage.round == 0) p.gate.OnPagesStale(file->ino);

@@ -66,7 +66,7 @@ env::Duration GatewaySession::cache_timeout() const {
 // A gateway keeps room for the extra connections of each mount that could open them.
 uint32_t GatewaySession::WantedVersion() const {
   const ClientOptions& options = context_.options;
-  return options.side_loops.empty() && options.snapshot.empty() ? wire::kSubtreesVersion
+  return options.side_loops.empty() && options.snapshot.empty() ? wire::kOldestProtocolVersion
                                                                 : wire::kProtocolVersion;
 }
 
@@ -76,7 +76,7 @@ void GatewaySession::Connect() {
   silent_ticks_ = 0;
   address_ = rotation_.current();
   control_ = std::make_unique<wire::Channel>(context_.executor, network_, address_, receiver_);
-  control_->Send(wire::Hello{.version = version_,
+  control_->Send(wire::Hello{.version = WantedVersion(),
                              .name = options.name,
                              .user = options.user,
                              .password = password_,
@@ -124,7 +124,6 @@ void GatewaySession::TryNext(const std::string& why, env::Duration pause) {
     log::Warn("the mount tries another gateway", {{"problem", problem_}});
   Disconnect();
   rotation_.FailOver();
-  version_ = WantedVersion();
   if (rotation_.round_ended()) pause = std::max(pause, context_.options.silence / 10);
   context_.After(pause, [this] { Connect(); });
 }
@@ -283,14 +282,6 @@ bool GatewaySession::OnWelcome(const wire::Welcome& welcome) {
 
 void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
-  const uint32_t oldest =
-      context_.options.path.empty() ? wire::kOldestProtocolVersion : wire::kSubtreesVersion;
-  if (farewell.cause == Cause::kVersion && version_ > oldest && context_.options.snapshot.empty()) {
-    --version_;
-    Disconnect();
-    context_.After({}, [this] { Connect(); });
-    return;
-  }
   switch (farewell.cause) {
     case Cause::kElsewhere:
       return TryNext(farewell.message);
@@ -317,6 +308,9 @@ void GatewaySession::OnDenial(const std::string& why) {
 }
 
 void GatewaySession::OnAlive(const wire::Alive& alive) {
+  if (!alive.space.upgraded)
+    return TryNext("the file system has the format of release 0.3.0; upgrade all members first",
+                   context_.options.silence);
   space_ = alive.space;
   // The gateway is there, but the session may have taken locks to release. The next tick asks again.
   if (alive.call == 0 && !HasLease()) keep_alive_ = 0;

@@ -137,7 +137,6 @@ class GatewaySession {
   std::vector<env::Address> gateways_;
   Rotation<env::Address> rotation_{gateways_};  // failures since the last renewal
   env::Address address_;                        // of the current one
-  uint32_t version_ = WantedVersion();          // likewise
   int silences_allowed_ = 1;                    // in units of ClientOptions::silence
   std::string problem_;                         // the last one
   std::string password_;

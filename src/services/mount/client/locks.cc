@@ -248,7 +248,7 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
 }
 
 bool LockCache::SetCompanion(Ino directory, Ino file) {
-  if (!Find({directory})->contended || !link_.space().upgraded) return false;
+  if (!Find({directory})->contended) return false;
   companions_[{directory}] = file;
   return true;
 }
@@ -410,11 +410,10 @@ void LockCache::Sweep() {
   lower(exclusive_, context_.options.exclusive_idle, LockMode::kShared);
   lower(of_file_locks_, context_.options.exclusive_idle, LockMode::kNone);
   lower(pinned_, context_.options.pin, LockMode::kNone);
-  // If this mount died with that lock, the removal of a snapshot would wait for its lease. Without a
-  // grant, the file system had no such lock. It may have been upgraded since, so the next call asks again.
+  // If this mount died with that lock, the removal of a snapshot would wait for its lease.
   const CachedLock* snapshots = Find({wire::kSnapshotsIno});
   if (snapshots != nullptr && snapshots->mode == LockMode::kShared &&
-      (snapshots->grant == 0 || now - snapshots->used > context_.options.exclusive_idle))
+      now - snapshots->used > context_.options.exclusive_idle)
     GiveUp({wire::kSnapshotsIno});
 }
 

@@ -132,8 +132,8 @@ int ApplyRename(ClientParts& p, Call& call, item::Rename rename, bool whiteout, 
 // The call holds the locks. Inode 0: the name is absent.
 Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   Named named = ino != Ino() ? p.Introduce(ino, CacheGate::Use::kKernel) : Named();
-  // The gate could not tell when these names go stale.
-  if (directory == wire::kSnapshotsIno && (ino == Ino() || !p.cache.KeepsSnapshots())) return named;
+  // The gate could not tell when a new snapshot takes this name.
+  if (directory == wire::kSnapshotsIno && ino == Ino()) return named;
   named.name_timeout = p.gate.GiveName(directory, name, ino);
   if (!p.permissions.MayCacheNames(directory)) named.name_timeout = {};
   return named;
@@ -319,7 +319,7 @@ void Client::Rename(Request request, Ino directory, std::string_view name, Ino t
   using How = item::Rename::How;
   const bool whiteout = (flags & kRenameWhiteout) != 0;
   flags &= ~kRenameWhiteout;
-  if (flags > static_cast<uint32_t>(How::kExchange) || (whiteout && !parts_->link.space().upgraded))
+  if (flags > static_cast<uint32_t>(How::kExchange))
     return parts_->context.kernel.Reply(request, EINVAL);
   item::Rename rename{directory, std::string(name), to_directory, std::string(to_name),
                       static_cast<How>(flags)};

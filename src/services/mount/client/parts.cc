@@ -190,12 +190,11 @@ void ClientParts::OnSettled() {
 
 void ClientParts::OnGranted(wire::Granted&& granted) {
   const Ino ino = granted.id.ino;
-  if (ino == wire::kSnapshotsIno && !context.snapshot_inodes.IsFrozen(ino)) {
+  if (ino == wire::kSnapshotsIno && !granted.gone && !context.snapshot_inodes.IsFrozen(ino)) {
     // With one link, tools know that the links do not count the subdirectories.
     const Inode folder{
         .mode = ModeOf(FileType::kDirectory, 0555), .links = 1, .parent = link.root()};
-    // An older cluster has no such lock. The folder exists all the same: see Cache::KeepsSnapshots.
-    granted = {.id = {ino}, .grant = granted.gone ? 0 : granted.grant, .inode = folder};
+    granted = {.id = {ino}, .grant = granted.grant, .inode = folder};
   }
   cache.OnGranted(granted);
   locks.OnGranted(granted);
@@ -249,7 +248,6 @@ int ClientParts::Change(Call& call, decltype(Item::change) change, Adds adds,
   if (const int error = Refusal(adds)) return error;
   if (const int error = permissions.CheckNames(call, change)) return error;
   Item item{context.executor.UnixNanos(), std::move(change)};
-  if (IsExtended(item) && !link.space().upgraded) return EOPNOTSUPP;
   const Inode* place = cache.Get(call, PlaceOf(item));
   if (place == nullptr) return kLacking;
   const auto* xattr = std::get_if<item::SetXattr>(&item.change);

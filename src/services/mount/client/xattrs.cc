@@ -34,7 +34,7 @@ int ReplyIfItFits(Kernel& kernel, Request request, std::string_view bytes, size_
 int ChangeXattr(ClientParts& p, Call& call, item::SetXattr change) {
   using Adds = ClientParts::Adds;
   const bool acl = IsAclName(change.name);
-  if (IsUnsupported(change.name) || (acl && !p.link.space().upgraded)) return EOPNOTSUPP;
+  if (IsUnsupported(change.name)) return EOPNOTSUPP;
   if (const int error = p.Refusal(Adds::kNothing)) return error;
   const Inode* inode = p.cache.Get(call, change.ino, LockMode::kExclusive);
   if (inode == nullptr) return kLacking;

@@ -83,6 +83,11 @@ void Coordinator::Open(LinkId link, wire::Hello hello, std::string common_name, 
   const uint32_t version = hello.version;
   visitors_.emplace(
       link, Visitor{std::move(hello), {common_name}, std::move(common_name), std::move(peer)});
+  if (version < wire::kOldestProtocolVersion) {
+    return Refuse(link, wire::Farewell::Cause::kVersion,
+                  "this mount is of release 0.3.0, which the members no longer serve; install "
+                  "0.5.0 or later on its machine, and mount again");
+  }
   if (!wire::IsKnownVersion(version)) {
     return Refuse(link, wire::Farewell::Cause::kVersion,
                   "the member speaks version " + std::to_string(wire::kProtocolVersion) +
@@ -152,8 +157,7 @@ std::optional<Coordinator::Right> Coordinator::ChooseRight(const Visitor& visito
   // A right to a plain folder must not hide a real one. It comes last, because this copy may lag.
   std::optional<Right> doubtful;
   for (const bool write : {!hello.read_only, false}) {
-    // An old mount cannot map root.
-    for (const bool squashed : {false, hello.version > wire::kOldestProtocolVersion}) {
+    for (const bool squashed : {false, true}) {
       for (size_t end = 0; end != path.npos; end = path.find('/', end + 1)) {
         Right right{"", path.substr(0, end), squashed, write};
         if (end > 0 || squashed)
@@ -214,6 +218,8 @@ void Coordinator::Attach(LinkId id, GroupId group) {
     parts_.host.Prioritize(group);
     return Refuse(id, kElsewhere, "the member has no replica of the file system that serves");
   }
+  if (!served->second.machine.HasNewestRules(served->second.group.versions()))
+    return Refuse(id, kElsewhere, "the file system is not open yet; see `cairn fs ls`");
   // It might not know the subtree either, and take the session's right to write away.
   if (!hello.path.empty() && hello.identity.cluster == served->second.machine.head().life &&
       hello.session.value > served->second.machine.head().last_session)
@@ -238,11 +244,6 @@ void Coordinator::Attach(LinkId id, GroupId group) {
                            .squashed = right->squashed,
                            .snapshot = hello.snapshot,
                            .snapshot_number = hello.snapshot_number};
-  if (!attach.snapshot.empty() && !served->second.machine.head().merges)
-    return Refuse(id, kElsewhere, "a mount of a snapshot needs format version 6");
-  if (attach.extended() && !served->second.machine.head().upgraded())
-    return Refuse(id, kElsewhere,
-                  "a mount of a folder, or with root_squash, needs format version 5");
   served->second.group.replica().Propose(
       EncodeCommand(attach), executor_.Now() + options_.request_timeout,
       lifetime_.Guard([this, id](const Result<std::string>& reply) { Admit(id, reply); }));
@@ -279,8 +280,7 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   if (visitor.hello.session != session) presence.OnBegun(executor_.Now());
   visitor.link = std::make_unique<SessionLink>(
       SessionLink::Parts{served.group.env().executor, served.group.replica(), served.group.store(),
-                         served.machine, options_, stats_, parts_.port, served.space, presence,
-                         visitor.hello.version},
+                         served.machine, options_, stats_, parts_.port, served.space, presence},
       id, session);
   if (visitor.hello.session == session) return;
   log::Info("a mount has begun a session", {{"file_system", served.group.name()},

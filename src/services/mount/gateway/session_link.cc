@@ -24,7 +24,10 @@ constexpr env::Duration kRepeatStepsAfter = env::milliseconds(20);
 
 using Cause = wire::Farewell::Cause;
 
-// The reverse of StoredLock.
+LockId StoredLock(LockId of_mount) {
+  return of_mount == LockId{wire::kSnapshotsIno} ? kSnapshotsLock : of_mount;
+}
+
 LockId LockOfMount(LockId stored) {
   return stored == kSnapshotsLock ? LockId{wire::kSnapshotsIno} : stored;
 }
@@ -95,13 +98,13 @@ std::vector<Ino> SessionLink::FullSubtrees() const {
   std::vector<Ino> told;
   if (subtree_ == Ino()) told.assign(full.begin(), full.end());
   if (full.contains(subtree_)) told.push_back(subtree_);
-  if (parts_.machine.head().locking_readers && !is_old()) told.push_back(wire::kSeventhFormatMark);
+  if (parts_.machine.head().locking_readers) told.push_back(wire::kSeventhFormatMark);
   return told;
 }
 
 void SessionLink::SendAlive(uint64_t call) {
   wire::Space space = parts_.space;
-  space.upgraded = !is_old() && parts_.machine.head().upgraded();
+  space.upgraded = true;
   told_full_ = FullSubtrees();
   space.full_subtrees.insert(space.full_subtrees.end(), told_full_.begin(), told_full_.end());
   if (const auto own = parts_.machine.subtrees().find(subtree_);
@@ -125,8 +128,7 @@ std::optional<Inode> SessionLink::FindInode(Ino ino, uint64_t snapshot) {
 }
 
 bool SessionLink::Reaches(Ino ino, uint64_t snapshot) {
-  // An old mount would move files between subtrees, so it stays outside.
-  if (subtree_ == Ino() && (!is_old() || parts_.machine.subtrees().empty())) return true;
+  if (subtree_ == Ino()) return true;
   return FindInode(ino, snapshot).value_or(Inode()).subtree == subtree_;
 }
 
@@ -187,13 +189,8 @@ void SessionLink::TakeBlocked() {
 }
 
 void SessionLink::Do(const wire::LockRequest& request) {
-  for (const wire::LockRequest::Lock& lock : request.locks) {
-    if (is_old() && !Reaches(lock.id.ino, 0)) {
-      Send(wire::Granted{.id = lock.id, .gone = true});
-    } else {
-      Queue(op::LockRequest{StoredLock(lock.id), lock.mode});
-    }
-  }
+  for (const wire::LockRequest::Lock& lock : request.locks)
+    Queue(op::LockRequest{StoredLock(lock.id), lock.mode});
 }
 
 void SessionLink::Do(const wire::Release& release) {
@@ -205,9 +202,7 @@ void SessionLink::Do(const wire::Release& release) {
     }
     Queue(op::Release{StoredLock(lock.id), lock.grant, lock.keep});
   }
-  for (const auto& [directory, file] : release.offers) {
-    if (parts_.machine.head().upgraded()) Queue(op::Offer{directory, file});
-  }
+  for (const auto& [directory, file] : release.offers) Queue(op::Offer{directory, file});
   const wire::Released released{release.call};
   if (release.locks.empty()) return Send(released);
   control_.back().applied = [this, released] { Send(released); };
@@ -269,8 +264,6 @@ void SessionLink::Do(const wire::Confirmed& confirmed) {
 }
 
 void SessionLink::Submit(op::Batch batch, size_t weight) {
-  if (!parts_.machine.head().upgraded() && std::ranges::any_of(batch.items, IsExtended))
-    return End(Cause::kElsewhere, "the mount has sent a change that needs format version 5");
   const auto removes_subtree = [](const Item& item) {
     return std::holds_alternative<item::RemoveSubtree>(item.change);
   };

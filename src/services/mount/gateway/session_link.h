@@ -60,7 +60,6 @@ class SessionLink {
     Bridge<PortSide>& port;
     const wire::Space& space;
     Presence& presence;  // only until the link has ended
-    uint32_t version;    // of the mount's protocol
   };
 
   // Make it right after the entry of its Attach, when the Welcome has left.
@@ -111,11 +110,9 @@ class SessionLink {
   bool Reaches(Ino ino, uint64_t snapshot);
   std::optional<Inode> FindInode(Ino ino, uint64_t snapshot);
   std::vector<Ino> FullSubtrees() const;
-  bool is_old() const { return parts_.version == wire::kOldestProtocolVersion; }
 
   void Do(const wire::Inspect& inspect);
   void Do(const wire::Flushed& flushed);
-  LockId StoredLock(LockId of_mount) const;
   void ListSnapshots(uint64_t call);
   bool IsRemoved(uint64_t snapshot) const;
   void AskForJournal();

@@ -7,21 +7,9 @@
 #include "src/services/mount/machine/view.h"
 
 namespace cairn::mount {
-namespace {
-
-// A mount of version 1 cannot be asked for its journal, but sends it within 5 ms.
-constexpr env::Duration kOldMountsFlushWithin = env::milliseconds(250);
-
-}  // namespace
 
 bool SessionLink::IsRemoved(uint64_t snapshot) const {
   return snapshot != 0 && !parts_.machine.snapshots().all().contains(snapshot);
-}
-
-// Without Head::merges, the state machine answers that there is no such inode.
-LockId SessionLink::StoredLock(LockId of_mount) const {
-  return of_mount == LockId{wire::kSnapshotsIno} && parts_.machine.head().merges ? kSnapshotsLock
-                                                                                 : of_mount;
 }
 
 // Afterwards this copy has the listed snapshots. So does that of each later link, which begins with an
@@ -60,16 +48,9 @@ void SessionLink::Do(const wire::Inspect& inspect) {
 void SessionLink::AskForJournal() {
   const Session& session = parts_.machine.sessions().at(session_);
   const uint64_t number = parts_.machine.head().flushes;
-  if (session.read_only || session.flushed >= number) return;
-  if (!is_old()) return Send(wire::Flush{number});
-  parts_.executor.Schedule(
-      parts_.executor.Now() + kOldMountsFlushWithin,
-      lifetime_.Guard([this, number] { Queue(batches_, {op::Flushed{number}}); }));
+  if (!session.read_only && session.flushed < number) Send(wire::Flush{number});
 }
 
-void SessionLink::Do(const wire::Flushed& flushed) {
-  // Before the first cmd::Flush, other members may not know this op.
-  if (parts_.machine.head().flushes > 0) Queue(op::Flushed{flushed.number});
-}
+void SessionLink::Do(const wire::Flushed& flushed) { Queue(op::Flushed{flushed.number}); }
 
 }  // namespace cairn::mount

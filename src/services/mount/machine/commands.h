@@ -20,7 +20,6 @@ namespace cairn::mount {
 // No store can have this name, so the kind reserves none.
 inline constexpr std::string_view kStoreKind = "file_system";
 inline constexpr command::Kind kMountCommand{128};
-inline constexpr version::Version kMergeVersion = version::kSixth;
 inline constexpr version::Version kLockingReadersVersion = version::kSeventh;
 
 // A segment that the file system has claimed in the store `files`.
@@ -68,7 +67,7 @@ struct Take {
 struct Flushed {
   uint64_t number = 0;
 };
-// Needs version::kFifth. Sessions that got the directory in this entry get the file too, if it is free.
+// Sessions that got the directory in this entry get the file too, if it is free.
 struct Offer {
   Ino directory{};
   Ino file{};
@@ -87,7 +86,7 @@ struct Open {
   uint64_t cluster = 0;
   uint64_t life = 0;
   Timestamp time = 0;
-  bool upgraded = false;  // needs version::kFifth; a new file system then needs no Upgrade
+  bool upgraded = false;  // a new file system then has no records to count
 };
 // For `cairn recover`: it must open again.
 struct Suspend {};
@@ -106,13 +105,12 @@ struct Attach {
   std::string host{};
   uint32_t lease_seconds = 0;
   bool read_only = false;
-  // These need version::kFifth.
   std::string path{};  // as in wire::Hello
   Ino root{};
   std::string right{};    // the key that lets the user in; empty: that of the whole file system
   std::string subtree{};  // the path in that key
   bool squashed = false;
-  // These need Head::merges, and are as in wire::Hello.
+  // These are as in wire::Hello.
   std::string snapshot{};
   uint64_t snapshot_number = 0;
 
@@ -159,18 +157,15 @@ struct Relocate {
   std::vector<Moves> moves{};
   std::vector<NewSegment> segments{};
 };
-// Needs version::kFifth. From the first one on, a lock request ends no session. Each also adds some
-// more inodes to Head::record_bytes.
+// Ends old rules: see old_rules.h. Each also adds some more inodes to Head::record_bytes.
 struct Upgrade {
-  // Needs kMergeVersion. From then on, only a conflict stops a returning journal: see conflicts.h.
-  // The rules of subtrees.h and kSnapshotsLock begin with it too.
-  bool merges = false;
+  bool merges = false;  // only a conflict stops a returning journal: see conflicts.h
   // Needs kLockingReadersVersion, and `merges`. From then on, a read-only session may set file locks,
   // and only an item::RemoveSubtree removes a subtree.
   bool locking_readers = false;
 };
 
-// ---- Snapshots. These need version::kFifth.
+// ---- Snapshots
 
 // Raises Head::flushes, so gateways ask their mounts for their journals.
 struct Flush {};
@@ -193,7 +188,7 @@ struct SetSchedule {
 // Deletes some of the versions that only removed snapshots have needed.
 struct Prune {};
 
-// Needs version::kFifth. Any Fill makes a file system *incomplete* if that has never opened. Then it
+// Any Fill makes a file system *incomplete* if that has never opened. Then it
 // refuses Open, and applies only the Fill with the next number. DataLoss: that does not fit the tree.
 struct Fill {
   // A further name of a file only adds a link. The root's is empty.
@@ -206,7 +201,7 @@ struct Fill {
     std::string subtree{};  // not empty: it is the top of the subtree with this path
     uint64_t quota = 0;
 
-    // Of a top. Its Inode::subtree is 0 for Subtree::adopted, as it once was. That needs kMergeVersion.
+    // Of a top. Its Inode::subtree is 0 for Subtree::adopted, as it once was.
     bool adopted() const { return inode.subtree == Ino(); }
   };
   struct Range {
@@ -227,9 +222,9 @@ struct Fill {
   uint64_t life = 0;
 };
 
-// ---- Subtrees. These need version::kFifth.
+// ---- Subtrees
 
-// Makes a new folder that is a subtree. With Head::merges, it also adopts an existing folder, or gives a
+// Makes a new folder that is a subtree. It also adopts an existing folder, or gives a
 // moved subtree its new path. OutOfRange: a mount still has a lock, or more inodes must join, so repeat
 // the command.
 struct MakeSubtree {

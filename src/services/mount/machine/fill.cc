@@ -92,14 +92,6 @@ void AddCopiedBytes(Contents& contents, std::span<const cmd::Fill::Range> ranges
 
 }  // namespace
 
-version::Version NeededVersion(const cmd::Fill& fill) {
-  const auto is_adopted_top = [](const cmd::Fill::Name& name) {
-    return !name.subtree.empty() && name.adopted();
-  };
-  return std::ranges::any_of(fill.names, is_adopted_top) ? kMergeVersion
-                                                         : version::kFilledFileSystems;
-}
-
 Result<bool> ApplyFill(MachineTables& tables, const cmd::Fill& fill) {
   Metadata& metadata = tables.metadata;
   if (metadata.head().life != 0) return false;

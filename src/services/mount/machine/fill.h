@@ -26,9 +26,6 @@ struct FillProgress {
 };
 void Fields(auto& io, Is<FillProgress> auto& v) { io(v.number, v.cursor); }
 
-// A backup may be from a cluster with a newer format, so the sender must check this one.
-version::Version NeededVersion(const cmd::Fill& fill);
-
 // Returns whether the file system is complete now, and must be opened.
 Result<bool> ApplyFill(MachineTables& tables, const cmd::Fill& fill);
 

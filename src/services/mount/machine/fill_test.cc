@@ -163,11 +163,4 @@ TEST(Fill, AnAdoptedSubtreeKeepsAFileWithAnEarlierNameOutside) {
             codec::Encode(Machine::Of(*origin.applier).subtrees().at(top)));
 }
 
-TEST(Fill, OnlyAnAdoptedSubtreeNeedsFormat6) {
-  cmd::Fill fill{.names = {kRoot, {.ino = Ino(8), .inode = kFolder, .subtree = "/b"}}};
-  EXPECT_EQ(NeededVersion(fill), kMergeVersion);
-  fill.names.back().inode.subtree = Ino(8);
-  EXPECT_EQ(NeededVersion(fill), version::kFilledFileSystems);
-}
-
 }  // namespace cairn::mount::fill_test

@@ -8,6 +8,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
+#include "src/services/mount/machine/old_rules.h"
 #include "src/store/lease/lessor.h"
 
 namespace cairn::mount {
@@ -20,7 +21,7 @@ constexpr uint64_t kMaxSessionNumber = (uint64_t{1} << (63 - kInoCounterBits)) -
 constexpr size_t kMaxSessions = 16384;
 
 // The entry that ends a session deletes up to so many records of taken locks, and leaves a larger
-// number to cmd::Reap. Without Head::merges, the session ends before it has more.
+// number to cmd::Reap.
 constexpr uint64_t kTakenLocksPerEnd = 16384;
 constexpr size_t kTakenLocksPerReap = 1024;
 
@@ -125,7 +126,7 @@ void Locks::Renew(SessionId id) {
   session.returning = returning;
   metadata_.Note(lessor_.Grant(metadata_.raw(), LeaseOf(id, session), session.lease_seconds));
   // Its lock requests may be next again.
-  if (metadata_.head().upgraded()) unsettled_ = true;
+  if (!format4::WaitersKeepOrder(metadata_.head())) unsettled_ = true;
 }
 
 SessionId Locks::OwnerOfLease(int64_t lease) {
@@ -180,8 +181,8 @@ void Locks::RequestLock(SessionId session, const op::LockRequest& request) {
     return metadata_.Put(TakenKey(session, request.id), *taken);
   }
   Node* node = nodes_.Change(request.id.ino);
-  const bool for_all =
-      request.id == kSnapshotsLock && request.mode == LockMode::kShared && metadata_.head().merges;
+  const bool for_all = request.id == kSnapshotsLock && request.mode == LockMode::kShared &&
+                       !format5::LacksSnapshotsLock(metadata_.head());
   if (node == nullptr || !(for_all || metadata_.sessions().at(session).Reaches(node->inode)))
     return metadata_.events().push_back({Event::Kind::kGone, session, request.id});
   AddWaiter(node->lock(request.id.part), {session, request.mode});
@@ -232,7 +233,8 @@ bool Locks::ClearWay(LockId id, LockState& lock, const Holder& waiter, bool take
   bool clear = true, blocked = false;
   for (Holder& holder : lock.holders) {
     if (!StandsInWay(holder, waiter)) continue;
-    if (!metadata_.head().upgraded() || (takes && MUTATION("mount-take-ends-session")))
+    if (format4::RequestsEndSessions(metadata_.head()) ||
+        (takes && MUTATION("mount-take-ends-session")))
       Probe(holder.session);
     if (!metadata_.IsAlive(holder.session)) continue;
     const bool yields = Yields(metadata_.sessions().at(holder.session), id);
@@ -282,7 +284,7 @@ void Locks::Settle(LockId id, SessionId taker) {
     return !metadata_.IsAlive(holder.session);
   };
   // A lapsed waiter takes nothing, so it must not hold up those that can.
-  if (metadata_.head().upgraded() && lock.waiters.size() > 1) {
+  if (!format4::WaitersKeepOrder(metadata_.head()) && lock.waiters.size() > 1) {
     const auto is_back = [&](const Holder& waiter) {
       return has_ended(waiter) || !metadata_.sessions().at(waiter.session).lapsed;
     };
@@ -310,9 +312,10 @@ Result<SessionId> Locks::OperatorSession() {
     if (session.is_operator() && !session.evicted) return id;
   }
   const Head& head = metadata_.head();
-  const Result<SessionId> id = Attach({.cluster = head.cluster,
-                                       .host = head.merges ? "cairn fs" : "cairn fs subtree",
-                                       .lease_seconds = kOperatorLeaseSeconds});
+  const Result<SessionId> id =
+      Attach({.cluster = head.cluster,
+              .host = format5::Applies(head) ? format5::kOperatorHost : "cairn fs",
+              .lease_seconds = kOperatorLeaseSeconds});
   if (id.ok()) metadata_.ChangeSession(*id).link = 0;
   return id;
 }
@@ -363,12 +366,12 @@ void Locks::TakeFrom(Holder& holder, LockId id, LockState& lock) {
   const std::optional<TakenLock> earlier = FindTaken(holder.session, id);
   if (!earlier) {
     Session& session = metadata_.ChangeSession(holder.session);
-    if (session.taken == kTakenLocksPerEnd && !metadata_.head().merges) return End(holder.session);
+    if (format5::HasTooManyTaken(metadata_.head(), session)) return End(holder.session);
     ++session.taken;
   }
   const Head& head = metadata_.head();
-  TakenLock taken = earlier.value_or(
-      TakenLock{.grant = holder.grant, .since = head.merges ? head.last_number : 0});
+  TakenLock taken = earlier.value_or(TakenLock{
+      .grant = holder.grant, .since = format5::EveryUseConflicts(head) ? 0 : head.last_number});
   taken.mode = std::exchange(holder.mode, LockMode::kNone);
   taken.changes = lock.changes = std::max<uint64_t>(lock.changes, 1);
   const auto waiting = std::ranges::find(lock.waiters, holder.session, &Holder::session);

@@ -64,7 +64,7 @@ class Locks {
   Result<SessionId> OperatorSession();
   // Returns whether that session has the exclusive lock now.
   bool Seize(SessionId session, LockId id);
-  // Needs Head::merges. True: no mount caches under the lock, so this entry must make its change now.
+  // True: no mount caches under the lock, so this entry must make its change now.
   // The session keeps no lock that it has got, so it may wait for many without a deadlock.
   bool Vacate(LockId id, Aspects changed = 0);
   void EndOperatorSession();

@@ -8,6 +8,7 @@
 
 #include "src/base/mutation.h"
 #include "src/services/mount/machine/fill.h"
+#include "src/services/mount/machine/old_rules.h"
 #include "src/services/mount/machine/subtrees.h"
 #include "src/store/auth/rights.h"
 #include "src/store/lease/entries.h"
@@ -251,7 +252,7 @@ Result<std::string> Machine::Do(const cmd::RemoveSnapshot& remove) {
   if (!remove.rule.empty() && remove.rule != snapshots().state().schedule.keep)
     return Refusal(StatusCode::kAborted, "the schedule has changed");
   if (!snapshots().all().contains(remove.number)) return std::string();
-  if (head().merges) {
+  if (!format5::LacksSnapshotsLock(head())) {
     if (!tables_.locks.Vacate(kSnapshotsLock))
       return Refusal(StatusCode::kOutOfRange, "the removal of a snapshot waits for a mount");
     tables_.locks.EndOperatorSession();
@@ -292,7 +293,7 @@ Result<std::string> Machine::Do(const cmd::Upgrade& upgrade) {
 }
 
 Result<std::string> Machine::Do(const cmd::MakeSubtree& make) {
-  if (head().cluster == 0 || !head().upgraded()) return NotOpen();
+  if (head().cluster == 0 || format4::LacksSubtrees(head())) return NotOpen();
   if (Status s = MakeSubtree(tables_, make); !s.ok()) return s;
   return std::string();
 }

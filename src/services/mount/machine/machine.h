@@ -11,6 +11,7 @@
 
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/apply/kind_applier.h"
+#include "src/cluster/version/versions.h"
 #include "src/services/mount/machine/commands.h"
 #include "src/services/mount/machine/step_work.h"
 #include "src/store/auth/directory.h"
@@ -43,6 +44,10 @@ class Machine final : public apply::KindApplier {
   const std::map<Ino, Subtree>& subtrees() const { return tables_.metadata.subtrees(); }
   const std::set<Ino>& full_subtrees() const { return tables_.metadata.full_subtrees(); }
   bool IsOpenIn(ClusterId cluster) const { return head().cluster == cluster.value; }
+  // Until then it serves no mount, and operators' changes wait: see old_rules.h.
+  bool HasNewestRules(const version::Versions& versions) const {
+    return head().merges && (head().locking_readers || !versions.Allows(kLockingReadersVersion));
+  }
 
  private:
   class LongStep;

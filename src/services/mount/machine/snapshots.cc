@@ -6,6 +6,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/quoted.h"
+#include "src/services/mount/machine/old_rules.h"
 #include "src/services/mount/machine/view.h"
 
 namespace cairn::mount {
@@ -113,7 +114,8 @@ void Snapshots::Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> re
 }
 
 Subtree& Snapshots::RedefineSubtree(Ino top) {
-  if (metadata_.head().merges) Preserve(KeyOf(Table::kSubtrees, top.value), /*goes=*/false);
+  if (!format5::SnapshotsOmitSubtrees(metadata_.head()))
+    Preserve(KeyOf(Table::kSubtrees, top.value), /*goes=*/false);
   return metadata_.ChangeSubtree(top);
 }
 

@@ -9,6 +9,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
+#include "src/services/mount/machine/old_rules.h"
 
 namespace cairn::mount {
 namespace {
@@ -102,7 +103,7 @@ bool StepWork::AdmitItem(const Item& item) {
   }
   // The mount may have accepted the item before `root_squash` was switched on.
   const bool squashes = session.squashed && GivesToRoot(item);
-  if (squashes && !tables_.metadata.head().merges) {
+  if (squashes && format5::EvictsForRootsItem(tables_.metadata.head())) {
     Punish("it may not act as root", EPERM);
     return false;
   }
@@ -114,7 +115,7 @@ bool StepWork::AdmitItem(const Item& item) {
 }
 
 bool StepWork::IsOpenToReaders(LockId id) const {
-  return tables_.metadata.head().locking_readers && id.part == LockPart::kFileLocks &&
+  return !format6::ReadersCannotLock(tables_.metadata.head()) && id.part == LockPart::kFileLocks &&
          id != kSnapshotsLock && tables_.metadata.sessions().at(step_.session).snapshot == 0;
 }
 
@@ -124,7 +125,8 @@ bool StepWork::RemovesSubtreeUnasked(const Item& item) {
   const auto* unlink = std::get_if<item::Unlink>(&item.change);
   if (unlink == nullptr && metadata.sessions().at(step_.session).squashed)
     unlink = std::get_if<item::RemoveSubtree>(&item.change);
-  if (unlink == nullptr || !unlink->directory || !metadata.head().locking_readers) return false;
+  if (unlink == nullptr || !unlink->directory || format6::UnlinkRemovesSubtrees(metadata.head()))
+    return false;
   Entry entry;
   if (!metadata.Get(EntryKey(unlink->parent, unlink->name), &entry)) return false;
   const Node* node = tables_.nodes.Find(entry.ino);
@@ -178,7 +180,7 @@ bool StepWork::IsEntryUnchanged(Ino directory, Entry entry) {
 
 void StepWork::CountChange(LockState& lock, Aspects changed) {
   ++lock.changes;
-  if (tables_.metadata.head().merges) NoteAspects(lock, changed);
+  if (!format5::EveryUseConflicts(tables_.metadata.head())) NoteAspects(lock, changed);
 }
 
 void StepWork::Punish(const char* offence, int error) {
@@ -272,8 +274,8 @@ const FileLocks* StepWork::GetFileLocks(Ino ino) {
   const LockId id{ino, LockPart::kFileLocks};
   const Footprint footprint = FootprintOf(std::get<item::SetFileLock>(attempt_.item->change));
   // Another mount may delete or replace a file that this one has only read.
-  if (tables_.metadata.head().merges && footprint.changes != aspect::kExclusiveLock &&
-      tables_.nodes.Find(ino) == nullptr)
+  if (!format5::EveryUseConflicts(tables_.metadata.head()) &&
+      footprint.changes != aspect::kExclusiveLock && tables_.nodes.Find(ino) == nullptr)
     return nullptr;
   if (!Has(id, LockMode::kExclusive)) return nullptr;
   if (!tables_.metadata.Get(KeyOf(Table::kFileLocks, ino.value), &file_locks_)) file_locks_.clear();
@@ -342,7 +344,7 @@ void StepWork::PutFileLocks(Ino ino, FileLocks locks) {
 void StepWork::WriteBytes(Ino ino, uint64_t offset, uint32_t length) {
   BeginCount(ino);
   tables_.contents.Write(ino, offset, length);
-  if (tables_.metadata.head().upgraded())
+  if (!format4::KeepsSmallHoles(tables_.metadata.head()))
     tables_.contents.FillSmallHoles(ino, offset / kChunkBytes);
 }
 
@@ -352,7 +354,7 @@ void StepWork::EraseBytes(Ino ino, uint64_t offset, uint64_t length) {
 }
 
 void StepWork::BeginCount(Ino ino) {
-  if (!tables_.metadata.head().upgraded()) return;
+  if (format4::EstimatesStoredBytes(tables_.metadata.head())) return;
   counted_ = ino;
   other_bytes_ = tables_.metadata.counts().data_bytes() - tables_.nodes.Find(ino)->inode.stored;
 }

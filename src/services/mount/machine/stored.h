@@ -55,7 +55,7 @@ struct Head {
   uint64_t counted = 0;       // the inodes below this number are in `record_bytes`
   uint64_t record_bytes = 0;  // see RecordBytes
   uint64_t flushes = 0;       // counts cmd::Flush
-  bool merges = false;        // the rules of kMergeVersion apply: see cmd::Upgrade
+  bool merges = false;        // the rules of format 6 apply: see cmd::Upgrade
   // For each ended session that has left TakenLock records, the key at which cmd::Reap goes on.
   std::vector<std::string> abandoned{};
   bool locking_readers = false;  // the rules of kLockingReadersVersion apply: see cmd::Upgrade

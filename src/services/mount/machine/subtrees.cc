@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "src/base/quoted.h"
+#include "src/services/mount/machine/old_rules.h"
 #include "src/services/mount/machine/view.h"
 
 namespace cairn::mount {
@@ -34,19 +35,9 @@ Ino FollowPath(Metadata& metadata, uint64_t snapshot, Ino from, std::string_view
 
 // In the live tree. 0: there is none.
 Ino FindFolder(Metadata& metadata, std::string_view path) {
-  if (metadata.head().merges) return FollowPath(metadata, 0, kRootIno, path);
-  // In format 5, a subtree keeps its path if a folder above it is renamed.
-  Ino from = kRootIno;
-  size_t longest = 0;
-  for (const auto& [top, subtree] : metadata.subtrees()) {
-    const size_t size = subtree.path.size();
-    if (size <= longest || !path.starts_with(subtree.path) ||
-        (path.size() > size && path[size] != '/'))
-      continue;
-    from = top;
-    longest = size;
-  }
-  return FollowPath(metadata, 0, from, path.substr(longest));
+  if (!format5::SubtreesKeepPaths(metadata.head())) return FollowPath(metadata, 0, kRootIno, path);
+  const auto [top, rest] = format5::SplitAtSubtree(metadata.subtrees(), path);
+  return FollowPath(metadata, 0, top, rest);
 }
 
 Status NoFolder(std::string_view path) {
@@ -57,7 +48,8 @@ Status NoFolder(std::string_view path) {
 Result<Ino> SubtreeAt(Metadata& metadata, std::string_view path) {
   const Ino top = FindFolder(metadata, path);
   const auto found = metadata.subtrees().find(top);
-  if (found != metadata.subtrees().end() && (metadata.head().merges || found->second.path == path))
+  if (found != metadata.subtrees().end() &&
+      (!format5::SubtreesKeepPaths(metadata.head()) || found->second.path == path))
     return top;
   return PathError(StatusCode::kNotFound, path, " is not a subtree; see `cairn fs subtrees`");
 }
@@ -68,7 +60,7 @@ Result<Ino> PermittedSubtree(Metadata& metadata, const cmd::Attach& attach) {
   // A running mount keeps its folder through renames, as long as it comes with the same right.
   const auto without_options = [](std::string_view key) { return key.substr(0, key.find(',')); };
   const auto session = metadata.sessions().find(attach.session);
-  if (metadata.head().merges && session != metadata.sessions().end() &&
+  if (!format5::SubtreesKeepPaths(metadata.head()) && session != metadata.sessions().end() &&
       session->second.subtree != Ino() &&
       without_options(session->second.right) == without_options(attach.right))
     return session->second.subtree;
@@ -263,7 +255,8 @@ Status MakeSubtree(MachineTables& tables, const cmd::MakeSubtree& make) {
                                                            known->second.joining == 0)
     return PathError(StatusCode::kAlreadyExists, make.path,
                      " is a subtree already; `cairn fs quota` changes it");
-  if (folder != Ino() && metadata.head().merges) return Adopt(tables, folder, make);
+  if (folder != Ino() && !format5::AdoptsNoFolder(metadata.head()))
+    return Adopt(tables, folder, make);
 
   const Ino parent = FindFolder(metadata, make.path.substr(0, make.path.rfind('/')));
   if (Status s = CheckPlace(tables, parent, make.path); !s.ok()) return s;

@@ -1,7 +1,7 @@
 // Item: one whole operation in a mount's journal. A session numbers its items from 1, without gaps.
 // Items hold no file data: the bytes of a Write travel beside it.
 //
-// An item that is `extended` needs format version 5.
+// An item that is `extended` has further fields: see record_fields.h.
 #pragma once
 
 #include <cstdint>
@@ -144,14 +144,6 @@ struct Item {
 inline uint32_t DataBytes(const Item& item) {
   const auto* write = std::get_if<item::Write>(&item.change);
   return write != nullptr ? write->length : 0;
-}
-
-inline bool IsExtended(const Item& item) {
-  const auto is_extended = [](const auto& change) {
-    if constexpr (requires { change.extended(); }) return change.extended();
-    return false;
-  };
-  return std::visit(is_extended, item.change);
 }
 
 }  // namespace cairn::mount

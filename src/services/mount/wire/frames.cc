@@ -8,7 +8,7 @@
 
 namespace cairn::mount::wire {
 
-// A last field that is left out while it is 0, as version 1 has it.
+// A last field that is left out while it is 0.
 template <class T>
 struct NonZero {
   T& value;
@@ -108,8 +108,7 @@ bool IsSound(const Release& release) {
 }
 bool IsSound(const Hello& hello) {
   if (!hello.snapshot.empty() && !(hello.read_only && IsValidName(hello.snapshot))) return false;
-  return hello.path.empty() ||
-         (hello.version > kOldestProtocolVersion && NormalPath(hello.path) == hello.path);
+  return hello.path.empty() || NormalPath(hello.path) == hello.path;
 }
 bool IsSound(const Seek& seek) { return seek.offset <= kMaxFileBytes; }
 bool IsSound(const List& list) {

@@ -33,9 +33,8 @@
 
 namespace cairn::mount::wire {
 
-// A mount that is refused for its version tries the one before.
-inline constexpr uint32_t kOldestProtocolVersion = 1;
-inline constexpr uint32_t kSubtreesVersion = 2;          // it also adds snapshots
+// Version 1 is that of release 0.3.0, and is refused.
+inline constexpr uint32_t kOldestProtocolVersion = 2;
 inline constexpr uint32_t kExtraConnectionsVersion = 3;  // it also adds mounts of snapshots
 inline constexpr uint32_t kProtocolVersion = kExtraConnectionsVersion;
 constexpr bool IsKnownVersion(uint32_t version) {
@@ -43,10 +42,9 @@ constexpr bool IsKnownVersion(uint32_t version) {
 }
 
 // A List of this directory gives all snapshots, with their numbers in place of inodes. It reflects all
-// committed entries. A gateway of version 1 finds it empty.
+// committed entries.
 //
-// Its shared lock keeps snapshots from being removed, but not from being taken. Before format version 6,
-// a request for that lock is answered with `gone`.
+// Its shared lock keeps snapshots from being removed, but not from being taken.
 inline constexpr Ino kSnapshotsIno{uint64_t{1} << 63};
 
 inline constexpr size_t kMaxFieldBytes = 1 << 20;  // of a frame, without its file data
@@ -76,7 +74,7 @@ struct Space {
   uint64_t free_bytes = 0;
   uint64_t inodes = 0;    // in use
   bool full = false;      // nearly full: the mount answers ENOSPC to changes that add something
-  bool upgraded = false;  // the file system takes extended items, offers and Seek
+  bool upgraded = false;  // only a gateway of 0.5.0 may say no, for a file system of format 4
   std::vector<Ino> full_subtrees{};  // sorted; there the answer is EDQUOT
 
   friend bool operator==(const Space&, const Space&) = default;

@@ -50,9 +50,13 @@ TEST(Frames, TheBytesStayTheSame) {
 }
 
 TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
-  const std::optional<Frame> hello = Decode(Bytes(Hello{4}).substr(kHeadBytes) + "future", 0);
-  ASSERT_TRUE(hello);
-  EXPECT_EQ(std::get<Hello>(*hello).version, 4u);
+  for (const uint32_t version : {1U, 4U}) {
+    const std::optional<Frame> hello =
+        Decode(Bytes(Hello{version}).substr(kHeadBytes) + "other", 0);
+    ASSERT_TRUE(hello);
+    EXPECT_EQ(std::get<Hello>(*hello).version, version);
+    EXPECT_FALSE(IsKnownVersion(version));
+  }
 }
 
 TEST(Frames, LimitsAreChecked) {

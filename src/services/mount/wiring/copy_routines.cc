@@ -87,11 +87,4 @@ env::Routine<Status> RefreshMap(member::HostView& host, env::Time deadline) {
   co_return fresh.ok() ? fresh : Status(StatusCode::kUnavailable, fresh.message());
 }
 
-env::Routine<Status> AwaitVersion(member::HostView& first, version::Version needed,
-                                  env::Time deadline) {
-  const auto is_agreed = [&] { return first.group().versions().Allows(needed); };
-  (void)co_await PollUntil(first.executor(), deadline - env::seconds(1), is_agreed);
-  co_return first.group().versions().Check(needed);
-}
-
 }  // namespace cairn::mount

@@ -96,8 +96,5 @@ env::Routine<bool> PollUntil(env::Executor& executor, env::Time deadline,
                              absl::FunctionRef<bool()> holds);
 // As StoreAdmin::Refresh. Each error is Unavailable.
 env::Routine<Status> RefreshMap(member::HostView& host, env::Time deadline);
-// As Versions::Check, on the first loop. The members of a new cluster need a moment to agree.
-env::Routine<Status> AwaitVersion(member::HostView& first, version::Version needed,
-                                  env::Time deadline);
 
 }  // namespace cairn::mount

@@ -96,11 +96,6 @@ FillCalls::Work FillCalls::Serve(const frontend::Incoming<kFillCall>& call) {
 FillCalls::Work FillCalls::Run(FillRequest& request, env::Time deadline) {
   const Status fresh = co_await RefreshMap(host_, deadline);
   if (!fresh.ok()) co_return fresh;
-  const auto* sent = std::get_if<FillStep>(&request);
-  const version::Version needed =
-      sent != nullptr ? NeededVersion(sent->part) : version::kFilledFileSystems;
-  const Status allowed = co_await AwaitVersion(host_, needed, deadline);
-  if (!allowed.ok()) co_return Invalid(allowed.message());
   if (auto* begin = std::get_if<FillBegin>(&request)) co_return co_await Begin(*begin, deadline);
   // Its megabytes are not copied with the function.
   const auto step = std::make_shared<FillStep>(std::get<FillStep>(std::move(request)));

@@ -175,8 +175,6 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
   }
   const Result<OperatorAnswer> answer = Perform(**cluster, *request);
   if (!answer.ok()) return client::Failed(answer.status());
-  if (call.On("json") && answer->refusal.empty() && !answer->output.starts_with('{'))
-    return frontend::Complain("this member is too old for --json; upgrade it", frontend::kFailed);
   const Result<int> status = client::Finish(answer->output);
   if (answer->incomplete) return frontend::Complain(answer->refusal, kIncompleteCheck);
   return answer->refusal.empty() ? status : client::Failed({StatusCode::kAborted, answer->refusal});

@@ -196,9 +196,7 @@ env::Routine<Status> LostPage::Lock(std::set<Ino> wanted) {
     std::erase_if(wanted, [this](Ino ino) { return Holds(ino); });
     if (!sent.ok() || wanted.empty() || executor_.Now() >= end) co_return sent;
     co_await env::Sleep(executor_, kLostPageTime / 20);
-    for (const Ino ino : wanted) {
-      if (machine_.head().upgraded()) step_.ops.emplace_back(op::Take{{ino}});
-    }
+    for (const Ino ino : wanted) step_.ops.emplace_back(op::Take{{ino}});
   }
 }
 

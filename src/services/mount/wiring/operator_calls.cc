@@ -120,28 +120,35 @@ client::Listing ListingOf(const placement::StoreMap& stores,
   return list;
 }
 
-version::Version VersionNeededBy(Verb verb) {
-  if (verb == Verb::kSnapshot || verb == Verb::kRemoveSnapshot || verb == Verb::kSchedule)
-    return version::kFileSystemSnapshots;
-  return verb == Verb::kCreate ? version::kObjects : version::kFirst;
-}
-
 Operating RefuseAtOnce(std::string why) { co_return Refused(std::move(why)); }
 
 // ---- On the loop of the file system
 
-// A mount asks for the gateways only once, so it should hear of all. It should also begin under the
-// newest rules, to which a new file system switches a moment after it opens.
+// A file system switches to the newest rules a moment after it opens, or after the cluster does.
+template <auto kChange>
+Operating UnderNewestRules(const Operation& call, member::HostView& host,
+                           member::StoreCopy& group) {
+  const Machine& machine = MachineIn(group);
+  // An incomplete one refuses the change itself.
+  const auto is_ready = [&] {
+    return machine.HasNewestRules(group.versions()) || machine.head().incomplete();
+  };
+  const bool ready = co_await PollUntil(host.executor(), call.deadline, is_ready);
+  if (!ready)
+    co_return Status(StatusCode::kUnavailable,
+                     "the file system is not open yet; see `cairn fs ls`");
+  co_return co_await kChange(call, host, group);
+}
+
+// A mount asks for the gateways only once, so it should hear of all.
 env::Routine<bool> AwaitOpening(const Operation& call, member::HostView& host,
                                 member::StoreCopy& group) {
   const Machine& machine = MachineIn(group);
   const auto has_announced = [&](NodeId id) { return machine.gateways().contains(id.value); };
   const auto is_ready = [&] {
-    const bool settled =
-        std::ranges::all_of(group.record().wanted.members, has_announced) &&
-        (machine.head().merges || !group.versions().Allows(kMergeVersion)) &&
-        (machine.head().locking_readers || !group.versions().Allows(kLockingReadersVersion));
-    return machine.IsOpenIn(host.cluster().id) && has_announced(host.self()) &&
+    const bool settled = std::ranges::all_of(group.record().wanted.members, has_announced);
+    return machine.IsOpenIn(host.cluster().id) && machine.HasNewestRules(group.versions()) &&
+           has_announced(host.self()) &&
            (settled || host.executor().Now() - call.began >= kAnnounceTimeout);
   };
   co_return co_await PollUntil(host.executor(), call.deadline, is_ready);
@@ -241,9 +248,6 @@ Operating OperatorCalls::Operate(const frontend::Incoming<kOperatorCall>& incomi
   const Operation call{incoming.request, executor_.Now(), incoming.deadline};
   const Status fresh = co_await RefreshMap(host_, call.deadline);
   if (!fresh.ok()) co_return fresh;
-  const Status allowed =
-      co_await AwaitVersion(host_, VersionNeededBy(call.request.verb), call.deadline);
-  if (!allowed.ok()) co_return Refused(allowed.message());
   co_return co_await Dispatch(call);
 }
 
@@ -278,12 +282,12 @@ Operating OperatorCalls::Dispatch(const Operation& call) {
     case Verb::kSnapshot:
     case Verb::kRemoveSnapshot:
     case Verb::kSchedule:
-      return OnCopy(call, ChangeSnapshots);
+      return OnCopy(call, UnderNewestRules<ChangeSnapshots>);
     case Verb::kSubtrees:
       return OnCopy(call, ListSubtrees);
     case Verb::kSubtree:
     case Verb::kSubtreeQuota:
-      return OnCopy(call, ChangeSubtree);
+      return OnCopy(call, UnderNewestRules<ChangeSubtree>);
     case Verb::kFsck:
       return request.number != 0 ? PollCheck(call, request.number) : BeginCheck(call);
     case Verb::kRemove:

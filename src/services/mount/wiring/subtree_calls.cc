@@ -36,17 +36,6 @@ Result<std::string> PresentPath(const View& live, Ino top, const Subtree& subtre
 
 Operating ChangeSubtree(const Operation& call, member::HostView& host, member::StoreCopy& group) {
   env::Executor& executor = host.executor();
-  const auto is_upgraded = [&group] {
-    const Head& head = Machine::Of(group.kind_applier()).head();
-    return head.upgraded() && (head.merges || !group.versions().Check(kMergeVersion).ok());
-  };
-  if (!is_upgraded()) {
-    if (Status s = group.versions().Check(version::kUpgradedFileSystems); !s.ok())
-      co_return Refused(s.message());
-    const bool upgraded = co_await PollUntil(executor, call.deadline, is_upgraded);
-    if (!upgraded)
-      co_return Status(StatusCode::kUnavailable, "the file system is being upgraded; try again");
-  }
   const OperatorRequest& request = call.request;
   const bool makes = request.verb == OperatorRequest::Verb::kSubtree;
   Command command = cmd::SetQuota{request.text, request.number};
@@ -74,9 +63,7 @@ Operating ListSubtrees(const Operation& call, member::HostView&, member::StoreCo
   std::map<std::string, const Subtree*> sorted;
   for (const auto& [top, subtree] : machine.subtrees()) {
     if (subtree.path.empty()) continue;
-    const Result<std::string> path = machine.head().merges
-                                         ? PresentPath(live, top, subtree, folders)
-                                         : Result<std::string>(subtree.path);
+    const Result<std::string> path = PresentPath(live, top, subtree, folders);
     if (!path.ok()) co_return path.status();
     sorted.emplace(*path, &subtree);
   }
