@@ -192,18 +192,17 @@ class Run(unittest.TestCase):
         self.assertEqual(runs("1s", "often", 1), 1)
         wait_for(lambda: runs("1s", "often", 1), "it runs in the next period")
 
-    def test_periods_of_two_lengths_share_a_lock_also_with_release_0_4(self):
+    def test_periods_of_two_lengths_share_a_lock(self):
         def runs(length):
             return run_cairn(*self.arguments(["echo", "ran"], f"--once-per={length}s", lock="two")).stdout == "ran\n"
         now, day = int(time.time()), 86400
         short = next(n for n in range(3 * day, 99 * day) if now % (2 * n) < n - day)  # both have begun together
         key, member = f"two.once/{now - now % short}", self.cluster.members[0]
-        # That release claims the short period.
+        # Another machine claims the short period.
         lease = member.post("/v3/lease/grant", {"TTL": short + day})["ID"]
-        self.cluster.etcdctl("put", key, "old", f"--lease={int(lease):x}")
+        self.cluster.etcdctl("put", key, "other", f"--lease={int(lease):x}")
         self.assertEqual([runs(short), runs(2 * short), runs(short), runs(2 * short)], [False, True, False, False])
         member.post("/v3/lease/revoke", {"ID": lease})
-        self.assertIn("kvs", member.post("/v3/kv/range", json.loads(encode_json(key=key))), "it would run the long one")
         self.assertEqual([runs(2 * short), runs(short), runs(short)], [False, True, False])
 
     def test_a_period_is_spent_only_by_the_holder_of_the_lock(self):

@@ -57,7 +57,7 @@ void Claim::Read() {
 void Claim::OnRead(Result<pb::TxnResponse> answer) {
   if (!answer.ok()) return events_.decided(answer.status());
   revision_ = answer->header().revision();
-  occupant_ = {};
+  occupied_at_ = 0;
   const bool has_own_key = !KeysOf(*answer, 0).empty();
   const auto& found = KeysOf(*answer, has_own_key ? 0 : 1);
   if (found.empty()) return OnOpen();
@@ -66,7 +66,7 @@ void Claim::OnRead(Result<pb::TxnResponse> answer) {
   if (lease_ != 0 && claim.lease() == lease_) return events_.decided(true);
   // A key without a lease is an operator's, who wants the run skipped.
   if (has_own_key || claim.lease() == 0) return Lose();
-  occupant_ = {.revision = claim.mod_revision(), .lease = claim.lease(), .holder = claim.value()};
+  occupied_at_ = claim.mod_revision();
   pb::LeaseTimeToLiveRequest request;
   request.set_id(claim.lease());
   call_ = store_.Call("/etcdserverpb.Lease/LeaseTimeToLive", request.SerializeAsString(),
@@ -76,9 +76,7 @@ void Claim::OnRead(Result<pb::TxnResponse> answer) {
 void Claim::OnOccupantsLease(const Result<std::string>& answer) {
   const auto lease = answer.ok() ? Parsed<pb::LeaseTimeToLiveResponse>(*answer) : answer.status();
   if (!lease.ok()) return events_.decided(lease.status());
-  occupant_.length = env::seconds(lease->grantedttl()) - kClaimOutlasts;
-  occupant_.left = env::seconds(lease->ttl());
-  occupant_.length == length_ ? Lose() : OnOpen();
+  env::seconds(lease->grantedttl()) == length_ + kClaimOutlasts ? Lose() : OnOpen();
 }
 
 void Claim::OnOpen() {
@@ -95,13 +93,8 @@ void Claim::OnOpen() {
 void Claim::Put() {
   pb::TxnRequest txn;
   IfAbsent(txn, KeyFor(length_));
-  IfModifiedAt(txn, key_, occupant_.revision);
-  // If key() vanished within our period, release 0.4.0 would run the command again. So an occupant
-  // that ends sooner moves aside. One in its last hour is dropped, because its period is long over.
-  const bool replaces = occupant_.left < length_;
-  SetPut(txn.add_success(), replaces ? key_ : KeyFor(length_), holder_, lease_);
-  if (replaces && occupant_.left > std::chrono::hours(1))
-    SetPut(txn.add_success(), KeyFor(occupant_.length), occupant_.holder, occupant_.lease);
+  IfModifiedAt(txn, key_, occupied_at_);
+  SetPut(txn.add_success(), occupied_at_ == 0 ? key_ : KeyFor(length_), holder_, lease_);
   call_ = store_.Txn(txn, [this](const Result<pb::TxnResponse>& answer) {
     if (!answer.ok()) return events_.decided(answer.status());
     answer->succeeded() ? events_.decided(true) : Read();

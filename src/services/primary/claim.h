@@ -1,9 +1,9 @@
 // Claim: gives one period of `cairn run --once-per` to the first caller that takes it.
 //
 // A claim is a key whose lease lasts a day longer than its period. The store measures that time, so
-// no caller's clock can end it early. The key is `NAME.once/START`, the only one that release 0.4.0
-// knows. Periods of several lengths may have the same start, and the lease's TTL tells which of them
-// has that key. The others use `NAME.once/START+LENGTH`.
+// no caller's clock can end it early. The key is `NAME.once/START`. Periods of several lengths may
+// have the same start, and the lease's TTL tells which of them has that key. The others use
+// `NAME.once/START+LENGTH`.
 #pragma once
 
 #include <cstdint>
@@ -34,15 +34,6 @@ class Claim {
   const std::string& key() const { return key_; }
 
  private:
-  // The claim under key(), as it was last read.
-  struct Occupant {
-    int64_t revision = 0;  // 0: there is none
-    int64_t lease = 0;
-    std::string holder = {};
-    env::seconds length{0};
-    env::seconds left{0};  // of its lease
-  };
-
   std::string KeyFor(env::seconds length) const;
   void Read();
   void OnRead(Result<etcdserverpb::TxnResponse> answer);
@@ -57,9 +48,9 @@ class Claim {
   const std::string holder_;
   Events events_;
   std::optional<Lease> granting_;
-  int64_t lease_ = 0;     // from Take
-  int64_t revision_ = 0;  // of the last read
-  Occupant occupant_;
+  int64_t lease_ = 0;        // from Take
+  int64_t revision_ = 0;     // of the last read
+  int64_t occupied_at_ = 0;  // the revision of key() in that read; 0: it is absent
   Pending call_;
   Pending watch_;
 };
