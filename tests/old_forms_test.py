@@ -55,7 +55,6 @@ RULES = [
     Rule(r"(?:\(void\) ?|std::ignore = )co_await\b",
          "an error vanishes: return it, or give it to background::LogFailure", "(void)co_await Propose(command);", {
              "src/objects/backup/block_mover.cc": "fails next if any block is missing",
-             "src/services/mount/wiring/copy_routines.cc": "checks the awaited condition next",
              "src/services/mount/wiring/lost_files.cc": "a failed scan only leaves a path incomplete",
              "src/services/signon/service.cc": "only waits a moment for the user's copies",
          }),

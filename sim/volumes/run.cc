@@ -483,8 +483,7 @@ class VolumesRun final : public Simulation {
   // The third must not wait for these, or for itself.
   bool FailoverTrial() {
     // Slow syncs could not be told from a wait.
-    if (options_.world.disk.sync_max > milliseconds(10) ||
-        cluster_.version() < volumes::kListedWriters) {
+    if (options_.world.disk.sync_max > milliseconds(10)) {
       cluster_.excuses().Skip("trials of a failover");
       return true;
     }

@@ -43,7 +43,7 @@ class ClusterHarness : public member::TrioBase {
     had_log_ = true;
     EXPECT_TRUE(Until([&] {
       return std::ranges::all_of(members_, [](member::GroupMember* first) {
-        return first->versions().Allows(version::kObjects);
+        return first->versions().Allows(version::kSeventh);
       });
     }));
   }

@@ -138,8 +138,7 @@ void RootLeader::Propose(std::string_view command, env::Time deadline, Done done
   }
   std::vector<int64_t> leases = LeasesToEnd(command);
   std::string narrowed;
-  if (const auto shards = ShardsWith(leases);
-      shards && group_.versions().Allows(version::kNarrowLeaseEnds))
+  if (const auto shards = ShardsWith(leases))
     command = narrowed = EndLeasesCommand(*shards, command);
   const Term term = lead_->term;
   const int64_t revision = Draw(1);

@@ -46,7 +46,6 @@ inline constexpr command::Kind kCreate{75};
 inline constexpr command::Kind kReplace{76};
 inline constexpr command::Kind kReplaceStep{77};
 inline constexpr command::Kind kRetire{78};
-// These came with version::kFifth.
 inline constexpr command::Kind kConvert{79};  // conversion.h
 inline constexpr command::Kind kEndLeases{80};
 

@@ -70,8 +70,7 @@ void Duties::EnterTerm(Term term) {
   // The holder may have no stream that could report it. And without one, nobody need wait for it.
   const bool knows = term_ != Term() &&
                      (elected_ ? now - *elected_ >= parts_.times.lock_grace : !queue_.InDoubt(now));
-  if (knows && parts_.versions.Allows(version::kLockHandOver) &&
-      !MUTATION("volumes-lock-not-handed-over"))
+  if (knows && !MUTATION("volumes-lock-not-handed-over"))
     TellLeader(LockAsk::kHandOver, queue_.Holder(now).value_or(Ticket()));
   term_ = term;
   queue_.Clear();
@@ -79,7 +78,7 @@ void Duties::EnterTerm(Term term) {
   grants_.clear();
   elected_ = upload_heard_ = now;
   // Writers that have gone must leave the list, also if nobody else asks anything in this term.
-  if (term != Term() && lists_writers()) TellLeader(LockAsk::kIdle, {});
+  if (term != Term()) TellLeader(LockAsk::kIdle, {});
 }
 
 // Only at the first query is the state that of this term.
@@ -114,7 +113,7 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
   const bool acquires = ask == LockAsk::kAcquire || ask == LockAsk::kAwait;
   if (uploads && (acquires || ask == LockAsk::kRelease) && ticket.tag > upload->owner.tag)
     Abandon("its writer has given it up");
-  if (acquires && lists_writers()) writers_.Note({ticket.session, first_tag}, now);
+  if (acquires) writers_.Note({ticket.session, first_tag}, now);
   const bool lacks_lock = acquires || ask == LockAsk::kRelease || ask >= LockAsk::kIdle;
   const bool nobody_holds = lacks_lock && writers_.Report(ticket);
   if (acquires) {
@@ -149,7 +148,7 @@ void Duties::OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::
   if (place == WriterQueue::Place::kOutdated)
     return answer(Status(StatusCode::kUnavailable, "the session has moved to another connection"));
   if (place == WriterQueue::Place::kWaits) return answer(LockAnswer(0));
-  if (!lists_writers() || writers_.IsListed(ticket.session))
+  if (writers_.IsListed(ticket.session))
     return answer(LockAnswer(parts_.machine.last_command().value + 1));
   writers_.Keep(ticket, parts_.executor.Now());
   grants_.push_back({ticket, std::move(answer)});
@@ -158,7 +157,7 @@ void Duties::OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::
 // At most once a tick, because some programs open a session for each transaction.
 void Duties::DropIdleWriters() {
   const env::Time now = parts_.executor.Now();
-  if (!lists_writers() || now < next_drop_ || queue_.InDoubt(now)) return;
+  if (now < next_drop_ || queue_.InDoubt(now)) return;
   if (const auto holder = queue_.Holder(now)) writers_.Keep(*holder, now);
   for (const Grant& grant : grants_) writers_.Keep(grant.ticket, now);
   const env::Duration idle =
@@ -168,7 +167,7 @@ void Duties::DropIdleWriters() {
 
 void Duties::ListWriters() {
   const env::Time now = parts_.executor.Now();
-  if (!lists_writers() || elected_ || now < next_listing_) return;
+  if (elected_ || now < next_listing_) return;
   // The first list would leave out a holder that has yet to report.
   if (!parts_.machine.writers() && queue_.InDoubt(now)) return;
   if (const auto holder = queue_.Holder(now)) writers_.Keep(*holder, now);
@@ -324,8 +323,7 @@ void Duties::NoteAges() {
 
 env::Routine<Status> Duties::SaveAges() {
   const env::Time now = parts_.executor.Now();
-  if (ages_.empty() || now < next_save_ || !parts_.versions.Allows(version::kVolumeAges))
-    co_return OkStatus();
+  if (ages_.empty() || now < next_save_) co_return OkStatus();
   const uint64_t pause_ms = parts_.machine.keep_ms() / kSavesInAHistory;
   next_save_ =
       now + std::max<env::Duration>(env::milliseconds(std::min(pause_ms, InMs(kLongestUnsaved))),

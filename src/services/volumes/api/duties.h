@@ -31,13 +31,12 @@ enum class LockAsk : uint8_t {
   kAlive = 2,
   kRelease = 3,
   kClosed = 4,
-  kHandOver = 5,  // the last leader names the holder, or the session 0; needs version::kFifth
-  // These two need kListedWriters.
-  kIdle = 6,  // the session neither has nor wants the lock
-  kLeft = 7,  // the same, and its stream has closed
+  kHandOver = 5,  // the last leader names the holder, or the session 0
+  kIdle = 6,      // the session neither has nor wants the lock
+  kLeft = 7,      // the same, and its stream has closed
 };
 
-// `first_tag` is that of the session's stream. Any but 0 needs kListedWriters.
+// `first_tag` is that of the session's stream.
 std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag = 0);
 // With the lock: the entry that the asker must have applied before it chooses a snapshot.
 std::optional<LogIndex> GrantOf(std::string_view answer);
@@ -53,9 +52,6 @@ class Duties {
   void TellLeader(LockAsk ask, Ticket ticket);
   // A session reads this snapshot.
   void Protect(const Snapshot& snapshot);
-  bool lists_writers() const {
-    return parts_.machine.writers().has_value() || parts_.versions.Allows(kListedWriters);
-  }
 
  private:
   bool leads() const { return parts_.replica.leader() == parts_.self; }

@@ -11,7 +11,6 @@
 
 #include "src/base/memory_pool.h"
 #include "src/cluster/background/runner.h"
-#include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/frontend/catch_up.h"
@@ -58,7 +57,6 @@ struct VolumeParts {
   Machine& machine;
   const auth::Directory& directory;
   const alarm::Alarms& alarms;
-  const version::Versions& versions;
   const frontend::CatchUp& catch_up;
   frontend::Quota& quota;
   background::Board& board;

@@ -241,8 +241,7 @@ void SessionStream::AskForLock(LockAsk ask) {
   if (begin.lock == Begin::Lock::kIfUnchanged && begin.have.revision < head().commit.revision)
     return FailBegin(Conflict());
   const Ticket ticket = beginning_->job.ticket;
-  const uint64_t first_tag = api_->duties().lists_writers() ? first_tag_ : 0;
-  parts().replica.AskLeader(EncodeLockQuery(ask, ticket, first_tag), parts().Deadline(),
+  parts().replica.AskLeader(EncodeLockQuery(ask, ticket, first_tag_), parts().Deadline(),
                             IfOpen([this, tag = ticket.tag](const Result<std::string>& answer) {
                               if (beginning_ && beginning_->job.ticket.tag == tag)
                                 OnLockAnswer(answer);
@@ -409,8 +408,7 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
   proposed_.push_back(job);
   std::string command;
   const auto* write = std::get_if<Write>(&waiting.request.what);
-  const bool in_place = write != nullptr && write->size <= head().size &&
-                        parts().versions.Allows(version::kInPlaceWrites);
+  const bool in_place = write != nullptr && write->size <= head().size;
   EncodeRequestCommand(in_place ? kInPlaceCommand : kRequestCommand, parts().UnixMs(),
                        caller_.last().get(), waiting.message, &command);
   if (holds_ && MUTATION("volumes-lock-trusted")) {

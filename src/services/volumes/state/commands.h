@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "src/base/status.h"
-#include "src/cluster/version/version.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/store/auth/directory.h"
 #include "src/store/command/command.h"
@@ -21,12 +20,10 @@ inline constexpr command::Kind kUndoCommand{121};     // id, time
 inline constexpr command::Kind kPinCommand{122};      // revision, its end, time
 inline constexpr command::Kind kTrimCommand{123};     // revision, time
 inline constexpr command::Kind kKeepCommand{124};     // milliseconds
-// These two came with version::kFifth.
-inline constexpr command::Kind kAgesCommand{125};  // a revision and its age, for some commits
+inline constexpr command::Kind kAgesCommand{125};     // a revision and its age, for some commits
 // A request that the alarm NOSPACE does not refuse, unless it makes the file larger.
 inline constexpr command::Kind kInPlaceCommand{126};
 
-inline constexpr version::Version kListedWriters = version::kSixth;
 inline constexpr command::Kind kWritersCommand{119};  // its leader's term, and a WriterList
 // The sessions that may hold the lock, each with the first tag of the stream on which it has asked.
 using WriterList = std::map<uint64_t, uint64_t>;

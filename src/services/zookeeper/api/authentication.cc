@@ -128,7 +128,7 @@ Authentication::Authentication(const Options& options, std::string_view host, st
   // ACLs name only IPv4 addresses, and a client of "localhost" may come over either family.
   if (host == "::1") Add({"ip", "127.0.0.1"});
   if (subject.empty()) return;
-  // ACLs and members of release 0.2.0 know the client by this form. It is mostly the same.
+  // Stored ACLs may have the subject in OpenSSL's spelling. That is mostly the same.
   std::string earlier = tls::OpensslForm(subject);
   Add({"x509", std::move(subject)});
   if (!earlier.empty()) Add({"x509", std::move(earlier)});

@@ -226,7 +226,7 @@ class EnsembleTest : public ::testing::Test, protected member::TrioBase {
   void StartMember(size_t i) {
     Start(i, [this, i](member::MemberOptions& options, env::sim::Process& process) {
       AddStoreKind(options);
-      options.speaks.highest = version::kManyGroups;
+      options.speaks.highest = version::kSeventh;
       options.replica.ticks_per_heartbeat = 2;
       options.auto_compaction.period = env::seconds(8 * 3600);  // for etcd's stores only
       options.wal.segment_bytes = 1 << 20;

@@ -96,7 +96,7 @@ bool ReadClientPorts(ZooKeys& keys, const ZooServer& own) {
   std::optional<Setting> urls = TakePort(keys, "clientPort", own.spec.clients, own.line.shown);
   const auto tls = TakePort(keys, "secureClientPort", own.spec.tls_clients, own.line.shown);
   // ZooKeeper tells clients only of an address in the line. Without one, they keep their own.
-  // Release 0.2.0 told them always, so a cluster that began with it goes on doing so.
+  // But a list that lacks only some members would steer clients away from those.
   if (tls) {
     keys.Set("advertise-zookeeper-url", {"none", tls->shown});
   } else if (urls) {
