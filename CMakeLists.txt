@@ -74,7 +74,6 @@ if(NOT CAIRN_SERVER)
     add_subdirectory(src/${folder} EXCLUDE_FROM_ALL)
   endforeach()
   include(cmake/library.cmake)
-  include(cmake/released_paths.cmake)
   return()
 endif()
 
@@ -120,7 +119,6 @@ foreach(folder ${folders})
   add_subdirectory(${folder})
 endforeach()
 include(cmake/library.cmake)
-include(cmake/released_paths.cmake)
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)

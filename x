@@ -75,7 +75,6 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
   --s3          a member with little memory: many large uploads at once, and ten times the objects
   --scale       what a GET, a DELETE and a reboot cost at ten times the disks, extents and objects; 5 minutes
-  --services    another name for lives --minutes=20
   --sqlite      random SQL on a volume while programs and members fail; 2 GiB imported and scanned
   --systemd     the package under systemd: upgrade, reboots, a lost disk, new addresses and CAs, restore; as root
 END
@@ -241,7 +240,7 @@ cmd_endurance() {
     -h | --help) endurance_help; return ;;
     --arm64) shift; endurance_arm64 "$@" ;;
     --containers) shift; on_real_hosts kubernetes "$@" ;;
-    --services) shift; cmd_lives --minutes=20 "$@" ;;
+    --services) die "use ./x lives --minutes=20" ;;
     --systemd) shift; on_real_hosts systemd "$@" ;;
   esac
   if find_row "$RUNS" "${1:-}"; then shift; else find_row "$RUNS" memory; fi

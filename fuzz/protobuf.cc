@@ -1,4 +1,6 @@
 // The target protobuf: each of our own readers of protobuf gets the input as its message.
+#include <variant>
+
 #include "fuzz/messages.h"
 #include "fuzz/target.h"
 #include "src/services/etcd/backup/records.h"

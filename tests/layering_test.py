@@ -35,8 +35,6 @@ RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for
          for folder, layers in LAYERS.items()}
 # Code for old releases is in one folder, but each part of it has the layer of the code that it extends.
 LEGACY = {"src/legacy/start/": "src/program/legacy/"}
-# Include paths of released programs, which cmake/released_paths.cmake keeps working.
-RELEASED_PATHS = ("src/replica/", "src/services/common/", "src/snapshot/", "src/transport/", "src/wal/")
 # Services and the object store see their member through host_view.h.
 SERVICES = ("src/services/", "src/objects/", "examples/queue_service/")
 WHOLE_HOST = tuple(f"src/cluster/member/{name}.h" for name in
@@ -54,8 +52,8 @@ def problem_with(path, header):
         return "a service sees its member through src/cluster/member/host_view.h"
     if not path.startswith("src/"):
         return None
-    if header.startswith(("../", "sim/", "tests/", "bench/", "fuzz/", *RELEASED_PATHS)):
-        return "the product includes only itself, by today's paths from the root"
+    if header.startswith(("../", "sim/", "tests/", "bench/", "fuzz/")):
+        return "the product includes only itself, by paths from the root"
     if not header.startswith("src/"):
         return None
     shared = list(itertools.takewhile(lambda pair: pair[0] == pair[1], zip(parts(path), parts(header))))
@@ -80,7 +78,7 @@ def check_file(path, text):
 BAD = [("src/base/x.h", "src/env/env.h"), ("src/raft/x.h", "src/env/time.h"), ("src/odd/x.cc", "src/base/types.h"),
        ("src/replication/wal/x.cc", "src/replication/replica/replica.h"), ("src/net/x.cc", "src/net/tls/context.h"),
        ("src/services/zookeeper/wiring/x.cc", "src/services/etcd/state/machine.h"),
-       ("src/library/node/x.cc", "src/library/mailbox.h"), ("src/cluster/member/x.cc", "src/wal/wal.h"),
+       ("src/library/node/x.cc", "src/library/mailbox.h"),
        ("src/store/mvcc/x.cc", "src/convert/converter.h"),
        ("src/env/x.cc", "sim/world.h"), ("src/env/x.cc", "../base/types.h"),
        ("src/services/s3/wiring/x.cc", "src/cluster/member/host.h")]

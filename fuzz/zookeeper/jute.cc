@@ -1,5 +1,7 @@
 // The target jute: the size of pieces, then the frames that a client of ZooKeeper sends. A real
 // tree carries out its requests.
+#include <variant>
+
 #include "fuzz/target.h"
 #include "fuzz/zookeeper/tree.h"
 #include "src/base/check.h"

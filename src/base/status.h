@@ -14,7 +14,6 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
-#include <variant>  // programs written for earlier releases may count on it
 
 #include "src/base/check.h"
 #include "src/base/reason.h"

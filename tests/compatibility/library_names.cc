@@ -13,10 +13,8 @@
 #include "src/base/check.h"
 #include "src/raft/codec.h"
 #include "src/raft/raw_node.h"
-#include "src/replica/replica.h"
-#include "src/snapshot/fetch.h"
-#include "src/snapshot/piece_server.h"
-#include "src/wal/wal.h"
+#include "src/replication/replica/replica.h"
+#include "src/replication/wal/wal.h"
 
 namespace {
 

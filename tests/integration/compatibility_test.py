@@ -24,13 +24,7 @@ ALLOWANCE_S = 10  # extra time that a new leader gives to each lease
 FORMAT_VERSION = 7
 RELEASED_FORMATS = {"a67cd22": 1, "d9d8fd8": 2, "c1a4816": 3, "f37cf8e2": 4, "4696c9e3": 5, "3de5e2a0": 6}
 OPENING_S = 60  # time until the leases are read
-LIFTED_LIMIT = "/flags/busy-store-rate: was '5000', is '0'"  # no client can depend on being slowed down
-FEWER_THREADS = "/flags/group-loops: was 'auto', is '1'"  # no client can tell
-# These commands had one help. So each listed the flags of the others, which it always refused.
-OWN_FLAGS = {"key": "account read-only jobs buckets prefixes", "bucket": "", "disk": "no-wait cancel fewer-copies",
-             "objects": "quick delete-orphans"}
-NEVER_TAKEN = {f"/usages/{command}/--{flag}: gone" for command in OWN_FLAGS
-               for other in OWN_FLAGS.keys() - {command} for flag in OWN_FLAGS[other].split()}
+REMOVED = {"/commands/endurance/--services: gone"}  # the changelog names what replaces each
 
 
 class Data(unittest.TestCase):
@@ -181,8 +175,7 @@ class Surface(unittest.TestCase):
 
         def lost(now):
             return [f"{release}: {name}" for release, before in records.items() for name in surface.lost(before, now)
-                    if name not in {LIFTED_LIMIT, FEWER_THREADS, *NEVER_TAKEN}
-                    and (WITH_ZOOKEEPER or "zookeeper" not in name.lower())]
+                    if name not in REMOVED and (WITH_ZOOKEEPER or "zookeeper" not in name.lower())]
         now = surface.read()
         with services_surface.Services() as services:
             now |= services.read()

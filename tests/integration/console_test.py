@@ -30,7 +30,7 @@ NAME = "<img src=x onerror=alert(1)> &amp; 1/ü#?"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 DRAWING = "┌───┐\n│ *a* │\n\n# └─▶ [b](c.md)\n"
 FILLER = "Text.\n\n" * 60
-MANUAL = {"moved.md": "| old | new |\n|---|---|\n| `old/tokens.md` | [TLS](new/tls.md#tokens) |\n", "new/tls.md": f"""\
+MANUAL = {"new/tls.md": f"""\
 # TLS
 ```text
 {DRAWING}```
@@ -495,7 +495,7 @@ class Open(unittest.TestCase):
         self.assertEqual(list(zip(browser.text("#rows a").splitlines(), browser.text("#rows code").splitlines())),
                          versions)
 
-    def test_the_manual_shows_drawings_and_finds_anchors_and_moved_pages(self):
+    def test_the_manual_shows_drawings_and_finds_anchors(self):
         def wait_at_top(selector):
             wait_for(lambda: browser.run("const y = document.querySelector(arguments[0])?.getBoundingClientRect().top;"
                                          "return y >= 0 && y < 50", selector), f"{selector} is at the top")
@@ -507,7 +507,7 @@ class Open(unittest.TestCase):
                 const name = String(url).split("status/docs/")[1];
                 return name ? new Response(pages[name], { status: pages[name] ? 200 : 404 }) : real(url, how);
             }""", MANUAL)
-        for place, selector in (("old/tokens.md", "article h2"), ("old/tokens.md#limits", "article h4"),
+        for place, selector in (("new/tls.md#tokens", "article h2"),
                                 ("new/tls.md#limits", "article h3"), ("new/tls.md#limits-1", "article h4")):
             browser.run("return import('/status/parts.js').then(({ linked }) => linked(arguments[0])[1].click())",
                         f"see docs/{place}.")

@@ -1,6 +1,7 @@
 #include "src/cluster/placement/map_commands.h"
 
 #include <utility>
+#include <variant>
 
 #include "src/base/file_fields.h"
 #include "src/cluster/placement/placement_fields.h"

@@ -1,7 +1,7 @@
 // What a replica is created with.
 //
-// Released programs initialize these structs in several ways, which tests/compatibility keeps. So
-// Options has no base class, the order of the fields stays, and a new field goes to its end.
+// Programs use designated initializers (docs/using/library.md#the-replica). So Options has no base
+// class, and the order of the fields stays.
 #pragma once
 
 #include <cstddef>

@@ -157,11 +157,6 @@ class Replica : public transport::Receiver {
   // as heard now, and not after the entries are applied.
   using DelayedQueryObserver = absl::AnyInvocable<void(Term, std::string_view query)>;
   virtual void SetDelayedQueryObserver(DelayedQueryObserver /*observer*/) {}
-  // The same under the names of version 0.1.
-  using QueryWitness = DelayedQueryObserver;
-  virtual void SetQueryWitness(QueryWitness witness) {
-    SetDelayedQueryObserver(std::move(witness));
-  }
   // Starts an election now.
   virtual void Campaign() = 0;
   // Transfers leadership to `to`, a voter with data. kNobody: tries the voter with the longest matching log

@@ -54,9 +54,6 @@ class Ticks {
     quiesced_ = idle && count_ - woken_ >= per_heartbeat_ &&
                 (leads || count_ - heard_ <= 2 * per_heartbeat_);
   }
-  // The released names.
-  bool dozing() const { return quiesced(); }
-  void ConsiderDozing(bool idle, bool leads) { ConsiderQuiescing(idle, leads); }
 
  private:
   uint64_t NumberAt(env::Time at) const { return static_cast<uint64_t>((at - origin_) / length_); }

@@ -10,7 +10,7 @@ const SPAN = new RegExp(`(${[
 const ENTITIES = { "&lt;": "<", "&gt;": ">", "&amp;": "&" };
 
 // Where a link on `page` leads, as "using/s3.md#limits". Null if that is outside the manual.
-export function resolve(target, page) {
+function resolve(target, page) {
   const { protocol, pathname, hash } = new URL(target, `file:///docs/${page}`);
   return protocol === "file:" && /^\/docs\/.*\.md$/.test(pathname) ? pathname.slice("/docs/".length) + hash : null;
 }

@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include <variant>
+
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/random.h"
 #include "src/store/alarm/alarms.h"

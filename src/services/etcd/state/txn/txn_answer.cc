@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "src/base/check.h"
 #include "src/base/proto.h"

@@ -1,4 +1,4 @@
-// A program of the release f37cf8e2 that uses the names of cairn/node.h and cairn/tls.h. It must
+// A program of the release 3de5e2a0 that uses the names of cairn/node.h and cairn/tls.h. It must
 // compile and run with every later release. Never change it.
 //
 // Usage: node_names FOLDER

@@ -1,4 +1,4 @@
-// A program of the release f37cf8e2 with the names that version 1.1 added to cairn/raft.h and
+// A program of the release 3de5e2a0 with the names that version 1.1 added to cairn/raft.h and
 // cairn/raft_tls.h. It must compile and run with every later release. Never change it.
 // cairn_raft.py beside it makes the calls, and so has the layout of the structs.
 #include <cairn/raft.h>
