@@ -71,10 +71,6 @@ TEST(Calls, NoEnvelopeIsLoggedWhileAnAbsentMemberMayRunVersionZeroTwo) {
 
 TEST(Calls, ANewGroupNeverRefusesItsFirstClient) {
   Trio trio;
-  trio.world.RunFor(Group::kElection);
-  // The time is over before the others have told their versions.
-  ExpectFailure(trio.Call(1, NewClient{}, trio.settings.heartbeat()), Outcome::kUnavailable,
-                "has not told its version");
   EXPECT_NE(NewClientAt(trio, 1), 0u);
 }
 

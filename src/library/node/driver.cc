@@ -257,9 +257,7 @@ Reply Driver::ReplyForTimeout(const Call& call) const {
                    "this node has no data yet, and waits for " + founding_->Obstacles());
   }
   if (!session_) return Failure(Outcome::kUnavailable, "the node is restarting");
-  const std::string unheard =
-      std::holds_alternative<NewClient>(call.request) ? session_->Unheard() : "";
-  return Failure(Outcome::kUnavailable, unheard.empty() ? session_->Obstacles() : unheard);
+  return Failure(Outcome::kUnavailable, session_->Obstacles());
 }
 
 }  // namespace cairn::node

@@ -68,7 +68,8 @@ void Founding::OnSought(ClusterId cluster, NodeId node, const std::vector<std::s
 
 void Founding::OnAnswer(NodeId node, std::string_view bytes) {
   std::optional<Introduction> said = Introduction::Decode(bytes);
-  if (!said) return OnFault(node, "another program answers at its address");
+  if (!said)
+    return OnFault(node, "another program answers at its address, or version 0.2: upgrade that");
   if (said->charter.name != charter_.name) {
     return OnFault(node, "its group is '" + said->charter.name + "', not '" + charter_.name + "'");
   }
@@ -130,16 +131,10 @@ std::optional<Identity> Founding::Join() const {
 }
 
 std::optional<Identity> Founding::Found() const {
-  bool with_older = false;
   for (const auto& [id, other] : others_) {
     if (!IsCofounder(other) || other.answer->has_group) return std::nullopt;
-    // Version 0.2 does not say whether it has a group, but such an id does.
-    if (other.answer->charter.has_own_id()) return std::nullopt;
-    with_older |= !other.answer->proposed_id;
   }
   Identity identity{settings_.self(), /*rejoining=*/false, charter_};
-  // A founder of version 0.2 takes the shared id without waiting for a call.
-  if (with_older) return identity;
   if (charter_.founders.begin()->first != settings_.self()) return std::nullopt;
   identity.charter.cluster = DrawId(env_.executor.random());
   return identity;

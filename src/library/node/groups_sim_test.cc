@@ -88,11 +88,6 @@ void StartStandIn(Group& group, uint64_t at, Introduction said) {
   });
 }
 
-// Answers as version 0.2 does.
-void StartOlderNode(Group& group, uint64_t id, bool begun) {
-  StartStandIn(group, id, {.sender = NodeId(id), .begun = begun, .charter = {}, .proposed_id = {}});
-}
-
 bool HaveOneOwnId(Group& group) {
   const Charter first = CharterOf(group, 1);
   return first.has_own_id() && CharterOf(group, 2).cluster == first.cluster &&
@@ -242,28 +237,16 @@ TEST(Groups, FoundingSurvivesAPowerCutAtEveryFileOperation) {
 
 // ---- Groups of version 0.2 ----
 
-TEST(Groups, FoundersKeepTheSharedIdIfOneOfThemIsOlder) {
-  Group group(1);
-  StartOlderNode(group, 3, /*begun=*/false);
-  group.Start(1);
-  group.Start(2);
-  ASSERT_TRUE(group.Await([&] { return group.Write(2).ok(); }));
-  EXPECT_FALSE(CharterOf(group, 1).has_own_id());
-}
-
-TEST(Groups, TheSharedIdIsReplacedOnlyAfterTheLastUpgradeAndWithoutAnElection) {
+TEST(Groups, TheSharedIdIsReplacedOnlyWhenAllRunAndWithoutAnElection) {
   Trio trio;
   ShareTheId(trio);
   trio.Start(1);
   trio.Start(2);
   trio.world.RunFor(env::seconds(5));
-  StartOlderNode(trio, 3, /*begun=*/true);
-  trio.world.RunFor(env::seconds(5));
   EXPECT_FALSE(CharterOf(trio, 1).has_own_id());
   EXPECT_FALSE(CharterOf(trio, 2).has_own_id());
 
   const uint64_t term = trio.Info(1).term;
-  trio.Kill(3);
   trio.Start(3);
   EXPECT_TRUE(trio.Await([&] { return !trio.Write(1).ok() || HaveOneOwnId(trio); }));
   EXPECT_TRUE(HaveOneOwnId(trio));

@@ -17,14 +17,14 @@ struct Introduction {
   // Of its group, or else of the group that it would found, with the shared id.
   Charter charter;
   bool has_group = false;
-  // See OwnId. 0: none yet. nullopt: the sender has version 0.2, which knows only shared ids.
-  std::optional<ClusterId> proposed_id = ClusterId();
-  // What the sender announces in its calls. Empty without a group, and in version 0.2.
+  // See OwnId. 0: none yet.
+  ClusterId proposed_id = {};
+  // What the sender announces in its calls. Empty without a group.
   std::string address = {};
   bool rejoining = false;
 
   std::string Encode() const;
-  // nullopt: these are the bytes of another program.
+  // nullopt: these are the bytes of another program, or of version 0.2.
   static std::optional<Introduction> Decode(std::string_view bytes);
 };
 

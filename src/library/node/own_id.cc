@@ -20,11 +20,11 @@ Result<bool> OwnId::Tick(const raft::NodeStatus& status, const Addresses& peers,
     const Introduction* said = inquiry_.AnswerOf(id);
     if (said && proposed_ != kNone && said->charter.cluster == proposed_) return true;
     const bool takes_part = said && said->sender == id && said->has_group &&
-                            said->charter.cluster == shared_ && said->proposed_id &&
-                            callers.contains(id) && callers.at(id) == said->address;
-    unanimous &= takes_part && *said->proposed_id == proposed_;
-    if (!takes_part || *said->proposed_id == kNone) continue;
-    if (lowest == kNone || *said->proposed_id < lowest) lowest = *said->proposed_id;
+                            said->charter.cluster == shared_ && callers.contains(id) &&
+                            callers.at(id) == said->address;
+    unanimous &= takes_part && said->proposed_id == proposed_;
+    if (!takes_part || said->proposed_id == kNone) continue;
+    if (lowest == kNone || said->proposed_id < lowest) lowest = said->proposed_id;
   }
   if (unanimous && proposed_ != kNone) return true;
   if (unanimous) lowest = DrawId(env_.executor.random());

@@ -3,7 +3,7 @@
 // A node with the shared id could not reach those with the new one. So every member must have the
 // new id on its disk, as a *proposal*, before any member uses it:
 //
-//   1. The leader asks all members. If none has a proposal or version 0.2, it draws one.
+//   1. The leader asks all members. If all answer and none has a proposal, it draws one.
 //   2. Each follower asks the leader, and saves its proposal.
 //   3. The leader hears the same proposal from all members, and adopts it.
 //   4. A node adopts its proposal when it finds another node that has done so.

@@ -190,8 +190,7 @@ void Session::Inquire() {
   constexpr int kTimeout = 3;  // an election that takes longer may never end
   ticks_without_leader_ =
       replica_->leader() == kNobody ? std::min(ticks_without_leader_ + 1, kTimeout) : 0;
-  const bool wanted = std::exchange(client_waits_, false) || ticks_without_leader_ == kTimeout;
-  inquiry_.Ask(wanted ? members_->peers() : Addresses());
+  inquiry_.Ask(ticks_without_leader_ == kTimeout ? members_->peers() : Addresses());
 }
 
 bool Session::IsConnected(NodeId peer) const {
@@ -200,33 +199,14 @@ bool Session::IsConnected(NodeId peer) const {
   });
 }
 
-// `agreed_format` refuses the calls of an old member, but that member would still get entries. So
-// one that is away counts as old, until the group's own id proves that all were upgraded.
-Status Session::AllowsClients() {
-  if (user_.has_clients()) return OkStatus();
-  client_waits_ = true;
+// Version 0.2 would apply an envelope as a command. A group that it has founded gets its own id only
+// when all members are upgraded.
+Status Session::AllowsClients() const {
+  if (user_.has_clients() || !own_id_) return OkStatus();
   if (replica_->leader() == kNobody) return {StatusCode::kUnavailable, "there is no leader"};
-  const auto refuse = [](const std::string& why) {
-    return Status(StatusCode::kFailedPrecondition, "version 0.2 knows no clients, and " + why);
-  };
-  for (const auto& [id, address] : members_->peers()) {
-    const Introduction* said = inquiry_.AnswerOf(id);
-    if (said != nullptr && !said->proposed_id) return refuse(NameOf(id) + " runs it: upgrade it");
-  }
-  // A slow answer is no reason to refuse.
-  if (const std::string who = Unheard(); !who.empty()) return {StatusCode::kUnavailable, who};
-  return own_id_ ? refuse("a member that is away may run it: upgrade it, or Remove it")
-                 : OkStatus();
-}
-
-std::string Session::Unheard() const {
-  if (user_.has_clients() || replica_->leader() == kNobody || misplaced()) return {};
-  for (const auto& [id, address] : members_->peers()) {
-    if (inquiry_.AnswerOf(id) != nullptr || !IsConnected(id)) continue;
-    return NameOf(id) + " has not told its version at " + address +
-           ": try again, or correct that address";
-  }
-  return {};
+  return {StatusCode::kFailedPrecondition,
+          "version 0.2 knows no clients, and a member that is away may run it: upgrade it, or "
+          "Remove it"};
 }
 
 // Which voters count for nothing, and what follows from that. Empty: none.

@@ -44,9 +44,7 @@ class Session final : private transport::Receiver {
   // Why calls find no majority, as far as this node knows.
   std::string Obstacles() const;
   // Not Ok: a member might take a client's envelope for a command. Ask again after a tick.
-  Status AllowsClients();
-  // The member whose version AllowsClients waits for, as a message. Empty: none.
-  std::string Unheard() const;
+  Status AllowsClients() const;
 
  private:
   Status OpenLog(bool first);
@@ -97,7 +95,6 @@ class Session final : private transport::Receiver {
   // It runs while there is no leader, and while somebody waits for the group's first client.
   Inquiry inquiry_;
   int ticks_without_leader_ = 0;
-  bool client_waits_ = false;
 
   // Each uses those above it.
   std::unique_ptr<wal::Wal> wal_;
