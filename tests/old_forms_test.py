@@ -59,19 +59,26 @@ RULES = [
              "src/services/signon/service.cc": "only waits a moment for the user's copies",
          }),
     Rule(r"\bmessage\(\)\s*(?:\.(?:r?find|starts_with|ends_with|compare)\(|[=!]=)"
-         r"|(?:[=!]=|\b(?:StrContains|StartsWith|EndsWith)\()\s*[\w.>()-]*\bmessage\(\)",
+         r"|(?:[=!]=|\b(?:StrContains|StartsWith|EndsWith)\()\s*[\w.>()-]*\bmessage\(\)"
+         r"|\b(\w+) = [\w.>()-]*\bmessage\(\);(?=[\s\S]{0,400}?\b\1(?:\.(?:r?find|starts_with|ends_with)\(| [=!]=))",
          "a message is for people: decide by a Reason", 'if (why.message().ends_with("busy")) Wait();', {
              "src/cluster/member/groups/local_groups.cc": "only avoids repeating a line of the log",
              "src/net/tls/credentials.cc": "see local_groups.cc",
              "src/objects/client/keyring.cc": "see local_groups.cc",
              "src/objects/node/own_disks.cc": "see local_groups.cc",
+             "src/program/admin/member_changes.cc": "cuts a prefix from a message",
              "src/program/cli/command_line.cc": "only avoids saying the same words twice",
              "src/services/frontend/etcd/errors.cc": "decodes etcd's texts, which are its protocol",
              "src/services/jobs/local/tasks.cc": "cuts a message to its first line",
-             "src/services/setup/join_command.cc": "recognizes a member of 0.4.0",
+             "src/services/jobs/wiring/cluster_command.cc": "ends a message with a line break",
+             "src/services/setup/join_command.cc": "recognizes a member of 0.4.0, and a wrong clock",
              "src/services/volumes/session/channel.cc": "see command_line.cc",
              "src/services/volumes/wiring/volume_command.cc": "see command_line.cc",
          }),
+    Rule(r"\bEndpointList\b", "use client::BlockingClient", "client::EndpointList members(dialer);", {
+        "src/services/frontend/client/": "implements it",
+        "src/services/mount/fuse/gateway_finder.h": "searches while the mount's loop runs",
+    }),
     Rule(r"\benv::(?:Enter|EnterMain|OnMain|TakeOn|StopLanes|ResumeLanes|RunsAlone|LaneLoop)\b|\bMarkSocketAsIo\b",
          "an object never leaves its loop: send it a message", "env::EnterMain();", {}),
     Rule(r"(?m)^ +constexpr char \w+\[", "make it static, or a pointer to it ends with its function",

@@ -17,5 +17,5 @@ cairn_library(allocations SOURCES allocations.cc)
 cairn_test(base_test
   SOURCES bytes_test.cc check_test.cc checksum_test.cc duration_histogram_test.cc fields_test.cc
     file_fields_test.cc file_kind_test.cc fixed_words_test.cc log_test.cc memory_pool_test.cc
-    ordered_key_test.cc proto_test.cc random_test.cc status_test.cc types_test.cc wire_test.cc
+    ordered_key_test.cc proto_test.cc random_test.cc retry_test.cc status_test.cc types_test.cc wire_test.cc
   DEPS cairn_base)

@@ -89,8 +89,9 @@ enum class Reason : uint8_t {
   kNotAVolume,
 
   // From a connection.
-  kUnknownCa,    // the CA that we trust does not vouch for the other side
-  kTlsMismatch,  // any other refusal of a certificate, or only one side speaks TLS
+  kUnknownCa,         // the CA that we trust does not vouch for the other side
+  kCertificateDates,  // its certificate has expired, or is not valid yet
+  kTlsMismatch,       // any other refusal of a certificate, or only one side speaks TLS
   kClosedByServer,
 
   // S3's error codes of these names.

@@ -1,5 +1,5 @@
 // Rotation: a client's position in a list of endpoints, which it tries in turn. It stays with one until
-// that fails. How long to pause after a round of failures, and when to give up, is the client's rule.
+// that fails. retry.h says how long to pause, and when to give up.
 #pragma once
 
 #include <cstddef>
@@ -14,6 +14,7 @@ class Rotation {
   explicit Rotation(const std::vector<Endpoint>& endpoints, size_t first = 0)
       : endpoints_(endpoints), position_(first) {}
 
+  size_t size() const { return endpoints_.size(); }
   size_t index() const { return position_ % endpoints_.size(); }
   const Endpoint& current() const { return endpoints_[index()]; }
 

@@ -369,8 +369,10 @@ Status Connection::WhyBroken() {
   const bool unknown = reason - SSL_AD_REASON_OFFSET == SSL_AD_CERTIFICATE_UNKNOWN;
   const std::string error = TakeError();
   if (!refusal_.reason.empty()) {
-    const bool by_ca = refusal_.flag.ends_with("trusted-ca-file");
-    return {StatusCode::kUnauthenticated, by_ca ? Reason::kUnknownCa : Reason::kTlsMismatch,
+    Reason cause = Reason::kTlsMismatch;
+    if (refusal_.flag.ends_with("trusted-ca-file")) cause = Reason::kUnknownCa;
+    if (refusal_.by_dates) cause = Reason::kCertificateDates;
+    return {StatusCode::kUnauthenticated, cause,
             "refused the certificate of \"" + refusal_.subject + "\": " + refusal_.reason + "; " +
                 refusal_.flag + " decides"};
   }

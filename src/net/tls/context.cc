@@ -202,7 +202,8 @@ bool Context::StillValid(SSL* session, Refusal* refusal) const {
   if (certificate == nullptr || X509_cmp_time(X509_get0_notAfter(certificate), nullptr) > 0) {
     return true;
   }
-  *refusal = {SubjectOf(certificate), "certificate has expired", settings_.Flag("trusted-ca-file")};
+  *refusal = {SubjectOf(certificate), "certificate has expired", settings_.Flag("trusted-ca-file"),
+              /*by_dates=*/true};
   return false;
 }
 
@@ -274,8 +275,10 @@ int Context::JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal*
       FindChain(sent, {authorities_, revocations_, role_ == Role::kDials, checks_dates});
   if (flaw && !MUTATION("certificate-without-its-ca")) {
     const bool revoked = flaw->error == X509_V_ERR_CERT_REVOKED;
-    *refusal = {SubjectOf(flaw->certificate), flaw->reason,
-                revoked ? settings_.CrlFlag() : settings_.Flag("trusted-ca-file")};
+    *refusal = {
+        SubjectOf(flaw->certificate), flaw->reason,
+        revoked ? settings_.CrlFlag() : settings_.Flag("trusted-ca-file"),
+        flaw->error == X509_V_ERR_CERT_HAS_EXPIRED || flaw->error == X509_V_ERR_CERT_NOT_YET_VALID};
     return flaw->error;
   }
   if (!revoked_.empty() && revoked_.contains(KeyIdOf(sent[0]))) {

@@ -37,6 +37,7 @@ struct Refusal {
   std::string subject;
   std::string reason;
   std::string flag;  // the one that decides
+  bool by_dates = false;
 };
 
 class Context {

@@ -65,9 +65,10 @@ class RemoteCluster final : public backup::Cluster {
  private:
   Result<std::string> CallOn(backup::Pool<ClusterClient>& pool, const std::string& path,
                              const std::string& request) const {
-    return pool.With([&](ClusterClient& client) {
-      return client.Ask(path, request, FinalErrorForBackups,
-                        (retries_ ? 2 : 0) * client.options().command_timeout);
+    return pool.With([&](ClusterClient& cluster) {
+      const env::Duration timeout = (retries_ ? 2 : 0) * cluster.options().command_timeout;
+      return cluster.Search(client::UnaryAttempt(path, request),
+                            {FinalErrorForBackups, {ClusterClient::kRounds, timeout}});
     });
   }
 

@@ -18,7 +18,7 @@
 #include "src/env/posix/real_env.h"
 #include "src/net/tls/self_signed.h"
 #include "src/services/account/cert_command.h"
-#include "src/services/frontend/client/client.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/from_file.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/client/own_calls.h"
@@ -133,15 +133,11 @@ class HostLogin {
 
   Result<std::string> Call(const client::Options& options, const std::string& path,
                            const std::string& request = {}) {
-    const auto dialer = client::Dialer::Create(real_.env(), options);
-    if (!dialer.ok()) return dialer.status();
-    real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
-    std::optional<Result<std::string>> answer;
-    client::Client member(**dialer, host());
-    member.Call(path, request, [&](Result<std::string> message) { answer = std::move(message); });
-    while (!answer) real_.loop().RunTurn(env::seconds(1));
-    if (answer->ok()) return **answer;
-    const Status why = answer->status();
+    client::BlockingClient member(options);
+    if (Status s = member.Open(); !s.ok()) return s;
+    Result<std::string> answer = member.Tell(path, request);
+    if (answer.ok()) return answer;
+    const Status why = answer.status();
     const bool distrusted = why.reason() == Reason::kUnknownCa;
     return Status(
         why.code() == StatusCode::kInvalidArgument ? StatusCode::kUnauthenticated : why.code(),

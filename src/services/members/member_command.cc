@@ -16,8 +16,7 @@
 #include "src/cluster/monitor/monitor.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
-#include "src/env/posix/real_env.h"
-#include "src/services/frontend/client/endpoint_list.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/status_calls.h"
@@ -210,8 +209,7 @@ Printed MoveLeader(RootClient& cluster, const Invocation& call) {
 }
 
 std::optional<Status> FinalUnlessUnavailable(const Status& why) {
-  if (why.code() == StatusCode::kUnavailable || why.code() == StatusCode::kDeadlineExceeded)
-    return std::nullopt;
+  if (IsOutage(why)) return std::nullopt;
   return Status(why.code(), std::string(absl::StripPrefix(why.message(), "cairn: ")));
 }
 
@@ -251,38 +249,26 @@ class StoreRepair {
   }
 
   Printed Save() {
-    const auto dialer = client::Dialer::Create(real_.env(), of_store_);
-    if (!dialer.ok()) return dialer.status();
-    env::FileSystem& files = real_.env().files;
+    client::BlockingClient members(of_store_);
+    if (Status s = members.Open(); !s.ok()) return s;
+    env::FileSystem& files = members.real().env().files;
     const std::string& path = call_.operands[1];
     const std::string part = path + ".part";
     const auto file = files.Open(part, env::OpenMode::kCreate);
     if (!file.ok()) return file.status();
-    std::vector<std::string> errors;
-    for (const membership::Url& endpoint : of_store_.endpoints) {
-      client::Client member(**dialer, endpoint);
-      Status saved = Download(member, **file);
-      if (saved.ok()) saved = files.Rename(part, path);
-      if (saved.ok()) saved = files.SyncDirectory(env::ParentOf(path));
-      if (saved.ok()) return "saved " + store_ + " as " + endpoint.text + " has it\n";
-      errors.push_back(endpoint.text + ": " + saved.message());
-    }
+    Status saved = Download(members, **file);
+    if (saved.ok()) saved = files.Rename(part, path);
+    if (saved.ok()) saved = files.SyncDirectory(env::ParentOf(path));
+    if (saved.ok()) return "saved " + store_ + " as " + members.endpoint().text + " has it\n";
     static_cast<void>(files.Remove(part));
-    return Status(StatusCode::kUnavailable, Join(errors, "; "));
+    return saved;
   }
 
  private:
-  Result<std::string> Ask(const client::Options& options, const char* path,
-                          const std::string& request,
-                          std::optional<Status> (*final_error)(const Status&)) {
-    const auto dialer = client::Dialer::Create(real_.env(), options);
-    if (!dialer.ok()) return dialer.status();
-    std::optional<Result<std::string>> answer;
-    client::EndpointList members(**dialer);
-    members.Ask(path, request, {final_error, /*rounds=*/2},
-                [&](Result<std::string> message) { answer = std::move(message); });
-    while (!answer) real_.loop().RunTurn(env::seconds(1));
-    return *std::move(answer);
+  static Result<std::string> Ask(const client::Options& options, const char* path,
+                                 const std::string& request,
+                                 std::optional<Status> (*final_error)(const Status&)) {
+    return client::BlockingClient(options, {final_error, {.rounds = 2}}).Ask(path, request);
   }
   Result<std::string> Ask(const char* path, const google::protobuf::MessageLite& request) {
     return Ask(of_store_, path, request.SerializeAsString(), FinalUnlessUnavailable);
@@ -304,30 +290,27 @@ class StoreRepair {
     return OkStatus();
   }
 
-  Status Download(client::Client& member, env::File& to) {
-    Status written = to.Truncate(0);
+  static Status Download(client::BlockingClient& members, env::File& to) {
     uint64_t size = 0;
-    std::optional<Status> end;
-    const auto write = [&](std::string_view message) {
+    const auto write = [&](std::string_view message, bool is_first) -> std::optional<Status> {
       etcdserverpb::SnapshotResponse piece;
-      if (!written.ok()) return;
-      written = piece.ParseFromString(std::string(message))
-                    ? to.WriteAt(size, std::string_view(piece.blob()))
-                    : frontend::MalformedAnswer();
+      if (!piece.ParseFromString(std::string(message))) return frontend::MalformedAnswer();
+      if (is_first) size = 0;
+      Status written = is_first ? to.Truncate(0) : OkStatus();
+      if (written.ok()) written = to.WriteAt(size, std::string_view(piece.blob()));
       size += piece.blob().size();
+      return written.ok() ? std::nullopt : std::optional(written);
     };
-    member.Stream("/etcdserverpb.Maintenance/Snapshot", "", client::Client::Requests::kClosed,
-                  write, [&](const Status& status) { end = status; });
-    while (!end && written.ok()) real_.loop().RunTurn(env::seconds(1));
-    if (!written.ok()) return written;
-    return end->ok() ? to.Sync() : *end;
+    const auto download = client::StreamAttempt("/etcdserverpb.Maintenance/Snapshot", "",
+                                                client::Client::Requests::kClosed, write);
+    const Status end = members.Search(download, {}).status();
+    return end.ok() ? to.Sync() : end;
   }
 
   const Invocation& call_;
   const std::string store_;
   const client::Options of_cluster_;
   client::Options of_store_;
-  env::posix::RealEnv real_;
 };
 
 Result<int> Repair(const Invocation& call, Printed (StoreRepair::*verb)()) {

@@ -42,7 +42,7 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
     TryNext();
     timer_.After(store_.timeout_, [this] {
       waited_ += store_.timeout_;
-      if (waited_ >= kLateAfter) store_.OnLate(last_error_);
+      if (waited_ >= kLateAfter) store_.OnLate(errors_);
       rotation_.ResetFailures();
       TryAndWait();
     });
@@ -66,7 +66,7 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
     busy_[endpoint] = false;
     if (done_ == nullptr) return;
     if (!answer.ok() && !IsFinal(answer.status())) {
-      last_error_ = answer.status();
+      errors_.Note(endpoint, answer.status());
       rotation_.CountFailure();
       if (rotation_.failed_rounds() == 0) TryNext();
       return;
@@ -83,7 +83,7 @@ class Store::Attempts : public std::enable_shared_from_this<Attempts> {
   std::vector<bool> busy_;                              // by endpoint
   Rotation<std::unique_ptr<client::Client>> rotation_;  // failures since the timer last fired
   env::Duration waited_{0};
-  Status last_error_;
+  EndpointErrors errors_;
   env::Timer timer_{store_.executor()};
 };
 
@@ -185,13 +185,13 @@ void Store::OnAnswered(size_t endpoint, bool late) {
   for (Watcher* watcher : watchers_) watcher->End();
 }
 
-void Store::OnLate(const Status& last_error) {
+void Store::OnLate(const EndpointErrors& errors) {
   if (executor().Now() < quiet_until_) return;
   quiet_until_ = executor().Now() + kBetweenComplaints;
   troubled_ = true;
   tell_("waiting for the cluster at " +
         Join(membership::TextsOf(dialer_.options().endpoints), ",") + ": " +
-        (last_error.ok() ? "no answer" : last_error.message()));
+        (errors.empty() ? "no answer" : errors.Text()));
 }
 
 }  // namespace cairn::primary

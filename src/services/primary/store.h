@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/retry.h"
 #include "src/base/status.h"
 #include "src/services/frontend/client/client.h"
 
@@ -66,7 +67,7 @@ class Store {
   class Watcher;
 
   void OnAnswered(size_t endpoint, bool late);
-  void OnLate(const Status& last_error);
+  void OnLate(const EndpointErrors& errors);
 
   client::Dialer& dialer_;
   const env::Duration timeout_;

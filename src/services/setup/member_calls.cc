@@ -15,10 +15,7 @@ std::optional<Status> LastingError(const Status& why) {
   const bool early = why.code() == StatusCode::kFailedPrecondition &&
                      (why.reason() == Reason::kConfChangeRefused ||
                       etcd::IsEtcdError(why, Reason::kNotEnoughStarted));
-  if (early || why.code() == StatusCode::kUnavailable ||
-      why.code() == StatusCode::kDeadlineExceeded)
-    return std::nullopt;
-  return why;
+  return early ? std::nullopt : client::FinalUnlessOutage(why);
 }
 
 }  // namespace
@@ -40,38 +37,10 @@ client::Options OptionsFor(const std::vector<std::string>& hosts, const std::str
   return options;
 }
 
-Result<std::string> MemberCalls::Await(const std::function<void(client::Client::OnReply)>& begin) {
-  if (options_.endpoints.empty()) return Invalid("no member's address is known");
-  if (dialer_ == nullptr) {
-    auto dialer = client::Dialer::Create(real_.env(), options_);
-    if (!dialer.ok()) return dialer.status();
-    dialer_ = *std::move(dialer);
-  }
-  if (!members_) members_.emplace(*dialer_);
-  real_.loop().RunTurn({});  // timeouts count from the loop's clock, which has stood still
-  std::optional<Result<std::string>> answer;
-  begin([&answer](Result<std::string> message) { answer = std::move(message); });
-  while (!answer) {
-    if (Status s = still_runs_(); !s.ok()) {
-      members_.reset();
-      return s;
-    }
-    real_.loop().RunTurn(env::milliseconds(100));
-  }
-  return *std::move(answer);
-}
-
-Result<std::string> MemberCalls::Ask(const std::string& path, const std::string& request) {
-  return Await([&](client::Client::OnReply done) {
-    members_->Ask(path, request, {LastingError, /*rounds=*/1, timeout_}, std::move(done));
-  });
-}
-
-Result<std::string> MemberCalls::Tell(const std::string& path, const std::string& request) {
-  return Await([&](client::Client::OnReply done) {
-    members_->current().Call(path, request, std::move(done));
-  });
-}
+MemberCalls::MemberCalls(client::Options options, env::Duration timeout,
+                         std::function<Status()> still_runs)
+    : BlockingClient(std::move(options), {LastingError, {.timeout = timeout}},
+                     std::move(still_runs)) {}
 
 Status MemberCalls::CloseCluster() {
   etcdserverpb::AuthUserAddRequest user;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/pipe.h"
@@ -103,24 +104,27 @@ class LoginClient {
 
   // Goes on to the next member unless one has judged the request.
   Result<Json> Ask(const char* route, const Form& form) {
-    std::string why;
+    EndpointErrors errors;
     for (rotation_.ResetFailures(); rotation_.failed_rounds() == 0; rotation_.FailOver()) {
       const membership::Url& endpoint = rotation_.current();
       const Result<http::ClientAnswer> answer = Post(endpoint, route, form);
       if (!answer.ok()) {
-        why = endpoint.text + ": " + frontend::WithClientFlags(answer.status()).message();
+        const Status why = frontend::WithClientFlags(answer.status());
+        errors.Note(rotation_.index(),
+                    {why.code(), why.reason(), endpoint.text + ": " + why.message()});
         continue;
       }
       Json document = ParseJson(answer->body);
       if (answer->status == 200 && !document.empty()) return document;
-      why = TextOf(document, "error");
+      std::string why = TextOf(document, "error");
       if (why.empty()) {
         why = endpoint.text + " offers no sign-on; name a member's client port, or upgrade it";
       } else if (answer->status < 500) {
-        break;
+        return Status(StatusCode::kUnavailable, why);
       }
+      errors.Note(rotation_.index(), {StatusCode::kFailedPrecondition, why});
     }
-    return Status(StatusCode::kUnavailable, why);
+    return Status(StatusCode::kUnavailable, errors.Text());
   }
 
   env::posix::RealEnv& real_;

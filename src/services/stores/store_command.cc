@@ -15,8 +15,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/env/posix/question.h"
-#include "src/env/posix/real_env.h"
-#include "src/services/frontend/client/endpoint_list.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/saved_cluster.h"
 #include "src/services/frontend/store_calls.h"
@@ -93,11 +92,10 @@ std::string Place(const StoreChanged& changed) {
 
 class StoreRun {
  public:
-  StoreRun(env::posix::RealEnv& real, client::Dialer& dialer, const StoreFlags& flags,
-           OnCreated created)
-      : loop_(real.loop()),
-        files_(real.env().files),
-        dialer_(dialer),
+  StoreRun(client::BlockingClient& members, const StoreFlags& flags, OnCreated created)
+      : members_(members),
+        loop_(members.real().loop()),
+        files_(members.real().env().files),
         flags_(flags),
         created_(std::move(created)) {}
 
@@ -193,7 +191,7 @@ class StoreRun {
     if (begun.code() == StatusCode::kUnimplemented)
       return {begun.code(), "this member is too old for that; upgrade all members first"};
     if (!begun.ok()) return begun;
-    const env::Time until = loop_.Now() + 2 * dialer_.options().command_timeout;
+    const env::Time until = loop_.Now() + 2 * members_.options().command_timeout;
     for (; !HasShards(name); Pause()) {
       if (loop_.Now() < until) continue;
       return {StatusCode::kUnavailable,
@@ -220,12 +218,12 @@ class StoreRun {
     std::optional<uint64_t> failures;  // before this command
     const std::optional<std::vector<uint64_t>> before = SettledShards(request.name());
     for (bool first = true;; first = false, Pause()) {
-      const auto state = members_.has_current()
+      const auto state = members_.has_endpoint()
                              ? Call(method, request)
                              : Status(StatusCode::kUnavailable, "no member answers");
       if (!state.ok()) {
         if (!MayBeDone(state.status()) ||
-            loop_.Now() - heard > 2 * dialer_.options().command_timeout)
+            loop_.Now() - heard > 2 * members_.options().command_timeout)
           return state.status();
         static_cast<void>(List(""));
         continue;
@@ -359,7 +357,7 @@ class StoreRun {
       if (flags_.verb == "create" && serves) return OkStatus();  // AwaitReports names the members
       const std::string obstacle = ObstacleTo(*list);
       if (obstacle.empty()) last_hope = loop_.Now();
-      if (loop_.Now() - last_hope > 2 * dialer_.options().command_timeout) {
+      if (loop_.Now() - last_hope > 2 * members_.options().command_timeout) {
         std::fputs(ScreenOf(store).c_str(), stderr);
         return {StatusCode::kUnavailable, "the move of " + name + " cannot end: " + obstacle +
                                               ". It goes on by itself once that is fixed"};
@@ -376,7 +374,7 @@ class StoreRun {
   // Members report their copies once a second. Until then, a following `status` would see trouble.
   // The change is made in any case, so nothing here is an error.
   void AwaitReports() {
-    const env::Time until = loop_.Now() + dialer_.options().command_timeout;
+    const env::Time until = loop_.Now() + members_.options().command_timeout;
     const auto named = [this](const Store& s) {
       return std::ranges::count(flags_.names, s.name()) > 0;
     };
@@ -402,48 +400,35 @@ class StoreRun {
   Result<StoreList> List(const std::string& name) {
     cairnpb::StoreRequest request;
     request.set_name(name);
-    std::optional<Result<std::string>> answer;
-    members_.Ask(frontend::kListStoresCall.path, request.SerializeAsString(),
-                 {client::FinalErrorForRoot},
-                 [&](Result<std::string> message) { answer = std::move(message); });
-    while (!answer) loop_.RunTurn(env::seconds(1));
-    return frontend::ParseAnswer<StoreList>(*answer);
+    return members_.Ask(frontend::kListStoresCall, request);
   }
 
   // `unbounded`: without a timeout, for as long as the member answers other calls.
   template <class Request, class Answer>
   Result<Answer> Call(const frontend::Call<Request, Answer>& method, const Request& request,
                       bool unbounded = false) {
-    const std::string path = method.path;
+    if (!unbounded) return members_.Tell(method, request);
     std::string bytes;
-    std::optional<Status> end;
-    if (unbounded) {
-      members_.current().Stream(
-          path, request.SerializeAsString(), client::Client::Requests::kClosed,
-          [&](std::string_view message) { bytes = message; },
-          [&](const Status& status) { end = status; });
-    } else {
-      members_.current().Call(path, request.SerializeAsString(),
-                              [&](const Result<std::string>& message) {
-                                end = message.status();
-                                if (message.ok()) bytes = *message;
-                              });
-    }
-    while (!end) loop_.RunTurn(env::seconds(1));
-    if (unbounded && end->code() == StatusCode::kDeadlineExceeded) {
+    const auto keep = [&bytes](std::string_view message, bool) {
+      bytes = message;
+      return std::nullopt;
+    };
+    const auto attempt = client::StreamAttempt(method.path, request.SerializeAsString(),
+                                               client::Client::Requests::kClosed, keep);
+    const Status end = members_.TryOnce(attempt).status();
+    if (end.code() == StatusCode::kDeadlineExceeded) {
       return Status(StatusCode::kUnavailable,
-                    members_.current().endpoint().text +
+                    members_.endpoint().text +
                         " no longer answers; the store may still be made, see `cairn store ls`");
     }
-    return end->ok() ? frontend::ParseAnswer<Answer>(bytes) : *end;
+    return end.ok() ? frontend::ParseAnswer<Answer>(bytes) : end;
   }
 
+  client::BlockingClient& members_;
   env::posix::Loop& loop_;
   env::FileSystem& files_;
-  client::Dialer& dialer_;
   const StoreFlags& flags_;
   const OnCreated created_;
-  client::EndpointList members_{dialer_};
 };
 
 Result<int> RunStore(const frontend::Invocation& call) {
@@ -457,10 +442,9 @@ Result<int> RunStore(const frontend::Invocation& call) {
 
 Result<int> RunStoreVerb(const frontend::Invocation& call, const client::Options& options,
                          const StoreFlags& flags, OnCreated created) {
-  env::posix::RealEnv real;
-  const auto dialer = client::Dialer::Create(real.env(), options);
-  if (!dialer.ok()) return dialer.status();
-  const Result<int> status = StoreRun(real, **dialer, flags, std::move(created)).Run(call);
+  client::BlockingClient members(options, {client::FinalErrorForRoot});
+  if (Status s = members.Open(); !s.ok()) return s;
+  const Result<int> status = StoreRun(members, flags, std::move(created)).Run(call);
   return status.ok() ? *status : client::Failed(status.status());
 }
 

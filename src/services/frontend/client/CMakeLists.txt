@@ -5,5 +5,6 @@ cairn_library(client
     cairn_http1_client absl::strings)
 
 # Calls with etcd's protocol and login.
-cairn_library(grpc_client SOURCES client.cc endpoint_list.cc DEPS cairn_client cairn_etcd_errors cairn_http)
+cairn_library(grpc_client SOURCES blocking_client.cc client.cc endpoint_list.cc
+  DEPS cairn_client cairn_etcd_errors cairn_http)
 cairn_test(grpc_client_test SOURCES client_test.cc DEPS cairn_grpc_client)

@@ -145,7 +145,7 @@ class EndpointListTest : public ClientTest {
       return why.code() == StatusCode::kNotFound ? std::optional(why) : std::nullopt;
     };
     std::string got;
-    endpoints_->Ask("/t.T/Script", "", {final_error, rounds, timeout},
+    endpoints_->Ask(UnaryAttempt("/t.T/Script", ""), {final_error, {rounds, timeout}},
                     [&](const Result<std::string>& answer) {
                       got = answer.ok() ? *answer : answer.status().message();
                     });
@@ -179,6 +179,26 @@ TEST_F(EndpointListTest, WithPatienceItGoesOnAfterAPause) {
   const env::Time began = world_.env().executor.NowExact();
   EXPECT_EQ(Search(1, env::seconds(60)), "4");
   EXPECT_GE(world_.env().executor.NowExact() - began, env::milliseconds(250));
+}
+
+TEST_F(EndpointListTest, ARefusalIsNamedBeforeAnOutage) {
+  script_ = {StatusCode::kUnavailable, StatusCode::kAborted, StatusCode::kUnavailable};
+  const std::string url = client_->endpoint().text;
+  EXPECT_EQ(Search(1), url + ": 2; " + url + ": 1; " + url + ": 3");
+}
+
+TEST_F(EndpointListTest, AStreamBeginsAgainAtTheNextEndpoint) {
+  int streams = 0;
+  const auto read = [&](std::string_view, bool is_first) {
+    streams += is_first ? 1 : 0;
+    return streams < 2 ? Status(StatusCode::kUnavailable, "not here") : OkStatus();
+  };
+  std::optional<Status> end;
+  endpoints_->Ask(StreamAttempt("/t.T/Bidi", "hello", client::Client::Requests::kOpen, read), {},
+                  [&](const Result<std::string>& answer) { end = answer.status(); });
+  ASSERT_TRUE(Until([&] { return end.has_value(); }));
+  EXPECT_EQ(*end, OkStatus());
+  EXPECT_EQ(streams, 2);
 }
 
 TEST_F(ClientTest, AMissingCertificateIsNamedByItsFlag) {

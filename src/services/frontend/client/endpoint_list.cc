@@ -1,52 +1,79 @@
 #include "src/services/frontend/client/endpoint_list.h"
 
+#include <memory>
 #include <utility>
 
-#include "src/base/text.h"
 #include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::client {
+
+Attempt UnaryAttempt(std::string path, std::string request) {
+  return [path = std::move(path), request = std::move(request)](
+             Client& client, Client::OnReply done) { client.Call(path, request, std::move(done)); };
+}
+
+Attempt StreamAttempt(std::string path, std::string request, Client::Requests requests,
+                      std::function<std::optional<Status>(std::string_view, bool is_first)> read) {
+  return [=](Client& client, Client::OnReply done) {
+    const auto reply = std::make_shared<Client::OnReply>(std::move(done));  // null once it has run
+    const auto end = [reply](const Status& status) {
+      if (*reply == nullptr) return;
+      std::exchange(*reply, nullptr)(status.ok() ? Result<std::string>(std::string()) : status);
+    };
+    client.Stream(
+        path, request, requests,
+        [reply, end, read, is_first = true](std::string_view message) mutable {
+          if (*reply == nullptr) return;
+          if (const auto status = read(message, std::exchange(is_first, false))) end(*status);
+        },
+        [end, requests](const Status& status) {
+          const bool early = status.ok() && requests == Client::Requests::kOpen;
+          end(early ? Status(StatusCode::kUnavailable, "no answer") : status);
+        });
+  };
+}
 
 Client& EndpointList::current() {
   if (!client_) client_.emplace(dialer_, rotation_.current());
   return *client_;
 }
 
-void EndpointList::Ask(std::string path, std::string request, Rule rule, Client::OnReply done) {
-  path_ = std::move(path);
-  request_ = std::move(request);
+void EndpointList::Ask(Attempt attempt, Rule rule, Client::OnReply done) {
+  attempt_ = std::move(attempt);
   rule_ = rule;
   done_ = std::move(done);
-  until_ = dialer_.env().executor.NowExact() + rule.timeout;
+  began_ = dialer_.env().executor.NowExact();
   rotation_.ResetFailures();
-  errors_.assign(dialer_.options().endpoints.size(), "");
+  errors_ = {};
   Try();
 }
 
 void EndpointList::Try() {
-  current().Call(path_, request_, [this](Result<std::string> answer) {
+  attempt_(current(), [this](Result<std::string> answer) {
     // A callback must not destroy its client.
     timer_.Soon([this, own = std::move(answer)]() mutable { OnAnswer(std::move(own)); });
   });
 }
 
 void EndpointList::OnAnswer(Result<std::string> answer) {
-  constexpr env::Duration kBetweenRounds = env::milliseconds(250);
   if (answer.ok()) return std::exchange(done_, {})(std::move(answer));
   const Status why = answer.status();
-  if (const auto error = rule_.final_error(why)) return std::exchange(done_, {})(*error);
-  errors_[rotation_.index()] =
-      client_->endpoint().text +
-      (why.code() == StatusCode::kUnimplemented
-           ? " is the address of a named store, of etcd, or of an older Cairn"
-           : ": " + why.message());
+  const auto final_error = rule_.final_error != nullptr ? rule_.final_error(why) : std::nullopt;
+  if (final_error) return std::exchange(done_, {})(*final_error);
+  const std::string what = why.code() == StatusCode::kUnimplemented
+                               ? " is the address of a named store, of etcd, or of an older Cairn"
+                               : ": " + why.message();
+  errors_.Note(rotation_.index(), {why.code(), why.reason(), client_->endpoint().text + what});
   client_.reset();
   rotation_.FailOver();
-  if (rotation_.failed_rounds() < rule_.rounds) return Try();
-  if (dialer_.env().executor.NowExact() >= until_)
-    return std::exchange(done_, {})(Status(StatusCode::kUnavailable, Join(errors_, "; ")));
-  if (!rotation_.round_ended()) return Try();
-  timer_.After(kBetweenRounds, [this] { Try(); });
+  const auto pause = rule_.retry.PauseAfter(rotation_.failures(), rotation_.size(),
+                                            dialer_.env().executor.NowExact() - began_);
+  if (!pause) return std::exchange(done_, {})(Status(StatusCode::kUnavailable, errors_.Text()));
+  timer_.After(*pause, [this] { Try(); });
+}
+
+std::optional<Status> FinalUnlessOutage(const Status& why) {
+  return IsOutage(why) ? std::nullopt : std::optional(why);
 }
 
 std::optional<Status> FinalErrorForRoot(const Status& why) {

@@ -49,8 +49,8 @@ void GatewayFinder::Find(Done done) {
     done(Status(why.code(),
                 why.message() + ". Name the client ports of running members with --endpoints"));
   };
-  members_.emplace(dialer_).Ask(wire::kGatewaysCall.path, name_,
-                                {FinalError, /*rounds=*/1, dialer_.options().command_timeout},
+  members_.emplace(dialer_).Ask(client::UnaryAttempt(wire::kGatewaysCall.path, name_),
+                                {FinalError, {.timeout = dialer_.options().command_timeout}},
                                 std::move(found));
 }
 

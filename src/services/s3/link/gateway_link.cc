@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/base/text.h"
 #include "src/services/frontend/client/from_file.h"
@@ -24,8 +25,10 @@ namespace {
 // A gateway that has never answered is more likely a wrong address.
 constexpr env::Duration kFirstTimeout = env::seconds(2);
 // Our own gateways are back after an election. A foreign store may be asking for less load.
-constexpr env::Duration kRetryPause = env::milliseconds(250);
-constexpr env::Duration kFirstBackoff = env::milliseconds(100), kLongestBackoff = env::seconds(20);
+constexpr RetryRule kOwnRetry{.timeout = RetryRule::kForever};
+constexpr RetryRule kForeignRetry{.timeout = RetryRule::kForever,
+                                  .first_pause = env::milliseconds(100),
+                                  .longest_pause = env::seconds(20)};
 constexpr int kMostCorrections = 6;
 
 Result<client::WebUrl> ParseEndpoint(std::string text) {
@@ -76,7 +79,7 @@ class LinkToS3 final : public GatewayLink {
   };
 
   Result<ClientAnswer> Repeat(const ClientRequest& request, const RequestBody& body) override;
-  env::Duration PauseAfter(size_t rounds);
+  env::Duration PauseAfterRound();
   Result<ClientAnswer> Attempt(const ClientRequest& request, const RequestBody& body);
   Result<Route> RouteOf(const std::string& path) const;
   Result<ClientAnswer> Exchange(ClientRequest request, const RequestBody& body, const Route& route,
@@ -162,16 +165,17 @@ Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const Reques
     }
     if (Now() - *since >= kFirstTimeout && !std::exchange(told, true))
       options_.note(outage.message() + "; trying for " + options_.timeout_text);
-    const env::Time until = std::min(Now() + PauseAfter(rotation_.failed_rounds()), end);
+    const env::Time until = std::min(Now() + PauseAfterRound(), end);
     while (Now() < until && !options_.gives_up()) options_.run_turn(until - Now());
   }
 }
 
 // The pause doubles, and its second half is random, so that clients do not come back together.
-env::Duration LinkToS3::PauseAfter(size_t rounds) {
-  if (!options_.foreign) return kRetryPause;
-  const env::Duration half =
-      std::min(kFirstBackoff * (1 << std::min<size_t>(rounds - 1, 16)), kLongestBackoff) / 2;
+env::Duration LinkToS3::PauseAfterRound() {
+  const RetryRule& rule = options_.foreign ? kForeignRetry : kOwnRetry;
+  const env::Duration pause = *rule.PauseAfter(rotation_.failures(), rotation_.size());
+  if (!options_.foreign) return pause;
+  const env::Duration half = pause / 2;
   const uint64_t jitter = http_.env().executor.random().Below(static_cast<uint64_t>(half.count()));
   return std::max(half, retry_after_) + env::Duration(static_cast<int64_t>(jitter));
 }

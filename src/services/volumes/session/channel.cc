@@ -14,7 +14,10 @@ namespace {
 constexpr size_t kLongestToken = 8 << 10;  // the headers of a call must fit into one frame
 constexpr size_t kLongestReply = 16 << 20;
 constexpr int kTicksOfSilence = 6;
-constexpr env::Duration kFirstPause = env::milliseconds(5);
+// Tick ends the attempts.
+constexpr RetryRule kSessionRetry{.timeout = RetryRule::kForever,
+                                  .first_pause = env::milliseconds(5),
+                                  .longest_pause = env::milliseconds(80)};
 
 env::Duration TickLength(const SessionOptions& options) {
   return std::min(options.silence / kTicksOfSilence, options.timeout);
@@ -103,7 +106,7 @@ void Channel::Ask(What what, std::string blocks) {
     progress_ = true;
     rotation_.ResetFailures();
     refusals_ = silences_ = 0;
-    failures_.clear();
+    errors_ = {};
   }
   queued_ = false;
   questions_.push_back({std::move(what), std::move(blocks)});
@@ -280,9 +283,8 @@ void Channel::OnEnd(const Status& status) {
     return;
   }
   // Members that are down are waited for. Waiting would not mend a link with wrong settings of TLS.
-  const bool wrong = !ever_answered_ && (status.reason() == Reason::kUnknownCa ||
-                                         status.reason() == Reason::kTlsMismatch);
-  Leave({StatusCode::kUnavailable, status.ok() ? "the stream has ended" : text},
+  const bool wrong = !ever_answered_ && IsRefusedByTls(status);
+  Leave({StatusCode::kUnavailable, status.reason(), status.ok() ? "the stream has ended" : text},
         wrong ? Break::kRefusal : Break::kPassing);
 }
 
@@ -293,13 +295,9 @@ void Channel::Leave(const Status& why, Break kind) {
   const std::string_view host =
       std::string_view(address).substr(address.starts_with("tls:") ? 4 : 0);
   const bool named = why.message().find(host) != std::string::npos;
-  const Status failure(why.code(),
+  const Status failure(why.code(), why.reason(),
                        named ? why.message() : std::string(host) + ": " + why.message());
-  // A member's own error is more useful than that it is down now.
-  Status& last = failures_[address];
-  if (last.ok() || last.code() == StatusCode::kUnavailable ||
-      why.code() != StatusCode::kUnavailable)
-    last = failure;
+  errors_.Note(rotation_.index(), failure);
   Disconnect();
   if (kind != Break::kFinal) rotation_.Advance();
   token_is_new_ = false;
@@ -307,11 +305,10 @@ void Channel::Leave(const Status& why, Break kind) {
   silences_ = kind == Break::kSilence ? silences_ + 1 : 0;
   refusals_ = kind == Break::kRefusal ? refusals_ + 1 : 0;
   if (kind == Break::kFinal) return owner_.OnFailure(failure);
-  if (refusals_ >= options_.endpoints.size()) return owner_.OnFailure({why.code(), AllFailures()});
+  if (refusals_ >= options_.endpoints.size()) return owner_.OnFailure({why.code(), errors_.Text()});
   rotation_.CountFailure();
-  const size_t rounds = rotation_.failed_rounds();
-  if (rounds == 0) return Connect();
-  const env::Duration pause = kFirstPause * (1 << std::min<size_t>(rounds - 1, 4));
+  const env::Duration pause = *kSessionRetry.PauseAfter(rotation_.failures(), rotation_.size());
+  if (pause == env::Duration(0)) return Connect();
   pause_.After(pause, [this] {
     if (needs_stream()) Connect();
   });
@@ -331,7 +328,7 @@ void Channel::Tick() {
     const auto millis = std::chrono::ceil<env::milliseconds>(options_.timeout).count();
     return owner_.OnFailure(
         {StatusCode::kUnavailable, "no member has answered within " + std::to_string(millis) +
-                                       " ms" + (failures_.empty() ? "" : "; " + AllFailures())});
+                                       " ms" + (errors_.empty() ? "" : "; " + errors_.Text())});
   }
   if (connection_ == nullptr) return;
   const uint64_t signs = connection_->grpc().signs_of_life();
@@ -343,14 +340,6 @@ void Channel::Tick() {
     return Leave({StatusCode::kUnavailable, "it is silent, or knows no leader"}, Break::kSilence);
   }
   ShowLife();
-}
-
-// The last one alone could blame a member that was removed long ago.
-std::string Channel::AllFailures() const {
-  std::string text;
-  for (const auto& [address, failure] : failures_)
-    text += (text.empty() ? "" : "; ") + failure.message();
-  return text;
 }
 
 }  // namespace cairn::volumes

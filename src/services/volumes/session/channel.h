@@ -3,12 +3,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/base/status.h"
 #include "src/env/env.h"
@@ -92,7 +92,6 @@ class Channel {
   void Leave(const Status& why, Break kind);
   void Tick();
   void TickLater();
-  std::string AllFailures() const;
 
   env::Env env_;
   const SessionOptions& options_;
@@ -117,9 +116,9 @@ class Channel {
   env::TurnTask close_left_;
   env::Timer pause_{env_.executor};  // before the next connection
   bool ever_answered_ = false;
-  size_t refusals_ = 0;                     // in a row
-  size_t silences_ = 0;                     // likewise
-  std::map<std::string, Status> failures_;  // the last one of each member, by its address
+  size_t refusals_ = 0;  // in a row
+  size_t silences_ = 0;  // likewise
+  EndpointErrors errors_;
 
   // Time is counted in ticks. So it does not run while the program is stopped or busy elsewhere.
   env::Timer tick_{env_.executor};

@@ -15,7 +15,7 @@
 #include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
-#include "src/services/frontend/client/client.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
 #include "src/services/frontend/etcd/errors.h"
@@ -147,7 +147,9 @@ class VolumeClient {
         .at_ms = static_cast<uint64_t>(at ? std::max<int64_t>(*at / kNanosInMs, 1) : 0)};
     std::string request;
     Encode(Request{real_.loop().random().Next() | 1, 1, begin}, &request);
-    return Ask(options_, kSessionPath, request).status();
+    const auto attempt = client::StreamAttempt(std::string(kSessionPath), request,
+                                               client::Client::Requests::kOpen, OutcomeOfBegin);
+    return client::BlockingClient(options_).Search(attempt, {FinalError}).status();
   }
 
   Status WriteLink(const std::string& path, const VolumeFlags& flags,
@@ -298,52 +300,27 @@ class VolumeClient {
     return all;
   }
 
-  // Tries each endpoint until one gives an answer, or an error that all would give.
-  Result<std::string> Ask(const client::Options& options, std::string_view path,
-                          const std::string& request) {
-    const auto dialer = client::Dialer::Create(real_.env(), options);
-    if (!dialer.ok()) return dialer.status();
-    std::vector<std::string> errors;
-    for (const membership::Url& endpoint : options.endpoints) {
-      Result<std::string> answer = AskAt(**dialer, endpoint, path, request);
-      const Status why = answer.status();
-      if (why.code() == StatusCode::kPermissionDenied || etcd::IsEtcdError(why, Reason::kUserEmpty))
-        return Status(why.code(), "this needs the volume's role root; log in with --user");
-      const bool too_old = why.code() == StatusCode::kUnimplemented;
-      const bool elsewhere = too_old || why.code() == StatusCode::kUnavailable ||
-                             why.code() == StatusCode::kDeadlineExceeded;
-      if (!elsewhere) return answer;
-      errors.push_back(endpoint.text + (too_old ? " has no volumes" : ": " + why.message()));
-    }
-    return Status(StatusCode::kUnavailable, Join(errors, "; "));
+  static Result<std::string> Ask(const client::Options& options, const std::string& path,
+                                 const std::string& request) {
+    return client::BlockingClient(options, {FinalError}).Ask(path, request);
   }
 
-  Result<std::string> AskAt(client::Dialer& dialer, const membership::Url& endpoint,
-                            std::string_view path, const std::string& request) {
-    client::Client client(dialer, endpoint);
-    std::optional<Result<std::string>> answer;
-    const auto on_reply = [&answer](std::string_view message) {
-      Reply reply;
-      if (!Decode(message, &reply)) reply = {.outcome = Outcome::kInvalid, .text = "a bad answer"};
-      if (reply.outcome == Outcome::kOk) answer = std::string();
-      if (reply.outcome <= Outcome::kQueued) return;
-      const bool elsewhere = reply.outcome == Outcome::kUnavailable;
-      answer = Status(elsewhere ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition,
-                      reply.outcome == Outcome::kLogIn ? "the volume has users; log in with --user"
-                                                       : std::string(reply.text));
-    };
-    const auto on_end = [&answer](const Status& why) {
-      if (!answer) answer = why.ok() ? Status(StatusCode::kUnavailable, "no answer") : why;
-    };
-    real_.loop().RunTurn(env::Duration(0));  // its clock may have stood still
-    if (path == kSessionPath) {
-      client.Stream(std::string(path), request, client::Client::Requests::kOpen, on_reply, on_end);
-    } else {
-      client.Call(std::string(path), request,
-                  [&answer](Result<std::string> message) { answer = std::move(message); });
-    }
-    while (!answer) real_.loop().RunTurn(env::seconds(1));
-    return *std::move(answer);
+  static std::optional<Status> FinalError(const Status& why) {
+    if (why.code() == StatusCode::kPermissionDenied || etcd::IsEtcdError(why, Reason::kUserEmpty))
+      return Status(why.code(), "this needs the volume's role root; log in with --user");
+    return why.code() == StatusCode::kUnimplemented ? std::nullopt : client::FinalUnlessOutage(why);
+  }
+
+  // Nothing while the member still works on it.
+  static std::optional<Status> OutcomeOfBegin(std::string_view message, bool /*is_first*/) {
+    Reply reply;
+    if (!Decode(message, &reply)) reply = {.outcome = Outcome::kInvalid, .text = "a bad answer"};
+    if (reply.outcome == Outcome::kOk) return OkStatus();
+    if (reply.outcome <= Outcome::kQueued) return std::nullopt;
+    const bool elsewhere = reply.outcome == Outcome::kUnavailable;
+    return Status(elsewhere ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition,
+                  reply.outcome == Outcome::kLogIn ? "the volume has users; log in with --user"
+                                                   : std::string(reply.text));
   }
 
   env::posix::RealEnv& real_;
