@@ -118,10 +118,11 @@ void GatewaySession::Disconnect() {
   unsent_reads_.clear();
 }
 
-void GatewaySession::TryNext(const std::string& why, env::Duration pause) {
-  problem_ = address_.text + ": " + why;
+void GatewaySession::TryNext(const Status& why, env::Duration pause) {
+  const std::string problem = address_.text + ": " + why.message();
+  errors_.Note(rotation_.index(), {why.code(), why.reason(), problem});
   if (started_ && !leaving_ && (rotation_.failed_rounds() == 0 || rotation_.failures() % 256 == 0))
-    log::Warn("the mount tries another gateway", {{"problem", problem_}});
+    log::Warn("the mount tries another gateway", {{"problem", problem}});
   Disconnect();
   rotation_.FailOver();
   if (rotation_.round_ended()) pause = std::max(pause, context_.options.silence / 10);
@@ -133,22 +134,23 @@ void GatewaySession::Tick() {
   const env::Duration tick = context_.options.silence / kTicksPerSilence;
   context_.After(tick, [this] { Tick(); });
   if (!started_ && context_.executor.Now() >= start_deadline_) {
-    if (problem_.empty()) problem_ = address_.text + ": no answer";
+    const std::string problems = errors_.empty() ? address_.text + ": no answer" : errors_.Text();
     return Fail({StatusCode::kUnavailable,
-                 "no member serves the file system (" + problem_ +
+                 "no member serves the file system (" + problems +
                      "); check that a majority of the members runs, with --listen-mount-urls"});
   }
   if (control_ == nullptr) return;
 
   const bool awaits_data = open_reads_ > 0 || (linked() && confirmed_ < last_change_);
   stalled_ticks_ = awaits_data ? stalled_ticks_ + 1 : 0;
-  if (stalled_ticks_ > kStalledTicks) return TryNext("reads or writes make no progress");
+  if (stalled_ticks_ > kStalledTicks)
+    return TryNext({StatusCode::kDeadlineExceeded, "reads or writes make no progress"});
   if (!linked() || keep_alive_ != 0) {
     if (++silent_ticks_ < silences_allowed_ * kTicksPerSilence) return;
     // If all gateways are silent, the cluster may just be slow.
     if ((rotation_.failures() + 1) % gateways_.size() == 0)
       silences_allowed_ = std::min(2 * silences_allowed_, kMostSilences);
-    return TryNext("no answer");
+    return TryNext({StatusCode::kDeadlineExceeded, "no answer"});
   }
   if (awaits_data || !questions_.empty() || events_.IsWaiting() || !HasLease() ||
       context_.executor.BootTime() - keep_alive_sent_ + tick > lease_ / 5) {
@@ -202,7 +204,8 @@ void GatewaySession::SendQuestion(uint64_t call, const wire::Frame& frame) {
 // ---- Frames from the gateway ----
 
 void GatewaySession::Receiver::OnFrame(wire::Frame&& frame, SharedBytes data) {
-  if (!link.OnFrame(frame, data)) link.TryNext("it does not follow the mount protocol");
+  if (!link.OnFrame(frame, data))
+    link.TryNext({StatusCode::kInternal, "it does not follow the mount protocol"});
 }
 
 bool GatewaySession::OnFrame(wire::Frame& frame, SharedBytes& data) {
@@ -284,7 +287,7 @@ void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
   using Cause = wire::Farewell::Cause;
   switch (farewell.cause) {
     case Cause::kElsewhere:
-      return TryNext(farewell.message);
+      return TryNext({StatusCode::kAborted, farewell.message});
     case Cause::kSessionEnded:
       return EndSession(farewell.message);
     case Cause::kNotFound:
@@ -292,7 +295,8 @@ void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
     case Cause::kDenied:
     case Cause::kVersion:
       if (started_ && farewell.cause == Cause::kDenied) OnDenial(farewell.message);
-      if (started_) return TryNext(farewell.message, context_.options.silence);
+      if (started_)
+        return TryNext({StatusCode::kAborted, farewell.message}, context_.options.silence);
       return Fail({farewell.cause == Cause::kDenied ? StatusCode::kPermissionDenied
                                                     : StatusCode::kFailedPrecondition,
                    farewell.message});
@@ -309,7 +313,8 @@ void GatewaySession::OnDenial(const std::string& why) {
 
 void GatewaySession::OnAlive(const wire::Alive& alive) {
   if (!alive.space.upgraded)
-    return TryNext("the file system has the format of release 0.3.0; upgrade all members first",
+    return TryNext({StatusCode::kAborted,
+                    "the file system has the format of release 0.3.0; upgrade all members first"},
                    context_.options.silence);
   space_ = alive.space;
   // The gateway is there, but the session may have taken locks to release. The next tick asks again.

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/services/mount/client/context.h"
 #include "src/services/mount/wire/channel.h"
@@ -94,7 +95,7 @@ class GatewaySession {
   struct Receiver final : wire::Channel::Handler {
     explicit Receiver(GatewaySession& owner) : link(owner) {}
     void OnFrame(wire::Frame&& frame, SharedBytes data) override;
-    void OnEnd(const Status& why) override { link.TryNext(why.message()); }
+    void OnEnd(const Status& why) override { link.TryNext(why); }
     GatewaySession& link;
   };
 
@@ -104,7 +105,7 @@ class GatewaySession {
   // For a frame that moves so many bytes of a file.
   wire::FrameStream& ChooseConnection(size_t bytes);
   void Disconnect();
-  void TryNext(const std::string& why, env::Duration pause = {});
+  void TryNext(const Status& why, env::Duration pause = {});
   void Fail(const Status& why);
   void Tick();
   void SendKeepAlive();
@@ -138,7 +139,7 @@ class GatewaySession {
   Rotation<env::Address> rotation_{gateways_};  // failures since the last renewal
   env::Address address_;                        // of the current one
   int silences_allowed_ = 1;                    // in units of ClientOptions::silence
-  std::string problem_;                         // the last one
+  EndpointErrors errors_;                       // for a start that fails
   std::string password_;
   std::optional<env::Time> denied_since_;
 
