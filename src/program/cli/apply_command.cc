@@ -5,7 +5,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/pipe.h"
 #include "src/program/cli/root_client.h"
-#include "src/program/declare/plan.h"
+#include "src/program/declare/apply.h"
 #include "src/services/frontend/client/options.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
@@ -67,7 +67,7 @@ Result<int> ApplyDeclaration(const declare::Declaration& all, frontend::Invocati
   };
   const client::Options& login = (*cluster)->options();
   const Status applied =
-      declare::Apply(all, **cluster, {call.On("dry-run"), wait, login.user, login.password});
+      declare::Apply(all, **cluster, {call.On("dry-run"), wait, {login.user, login.password}});
   return applied.ok() ? 0 : client::Failed(applied);
 }
 

@@ -82,6 +82,8 @@ struct Declaration {
   std::vector<Bucket> buckets;
   std::vector<Key> keys;
   DefaultKey default_key = DefaultKey::kUnmentioned;
+
+  bool mentions_keys() const { return !keys.empty() || default_key != DefaultKey::kUnmentioned; }
 };
 
 struct Sources {

@@ -1,43 +1,72 @@
-// Compares a cluster with a Declaration, and makes the changes.
-//
-// No lock is taken, so a process that dies blocks nobody. Instead each step may be repeated, and a
-// process whose step fails compares again: another one may just have made the same change.
+// Plan: the steps from a cluster's Facts to a Declaration. Nothing here calls the cluster, or prints.
 #pragma once
 
-#include <functional>
+#include <map>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/reason.h"
 #include "src/program/declare/declaration.h"
-#include "src/services/frontend/command.h"
+#include "src/program/declare/facts.h"
 
 namespace cairn::declare {
+
+// As users::UserCalls::Change takes it, with one to three fields.
+struct AuthCall {
+  std::string method;
+  std::vector<std::string> fields;
+  Reason harmless = Reason::kNone;
+};
+struct Grant {
+  std::string role;
+  auth::Permission permission;
+};
+struct CloseCluster {};
+struct ChangeSettings {
+  std::map<std::string, std::string> values;
+};
+struct ChangeStore {
+  Store store;
+  bool creates = false;  // false: it sets the quota
+};
+struct AwaitStore {
+  Store store;
+};
+using Action = std::variant<AuthCall, Grant, CloseCluster, ChangeSettings, ChangeStore, AwaitStore,
+                            catalogpb::Webhook, catalogpb::Write>;
 
 struct Step {
   std::string where;
   std::string text;  // such as "create the bucket a"; empty: nobody can tell if it changes anything
-  std::function<Status()> run;
-};
-using Plan = std::vector<Step>;
-
-struct ApplyOptions {
-  bool dry_run = false;
-  // Waits a moment while the cluster is not ready. False: the time is up.
-  std::function<bool(const Status& why)> wait;
-  std::string user, password;  // of the command's own login, if it has one
+  std::vector<Action> actions;
 };
 
-// Prints each change. The steps begin only when the whole declaration fits the cluster.
-Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options);
+struct Plan {
+  std::vector<Step> steps;
+  std::vector<std::string> warnings;
 
-// These only read. Their steps refer to their arguments.
-Status PlanUsers(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options,
-                 Plan* plan);
-Status PlanSettings(const Declaration& all, frontend::RootClient& cluster, Plan* plan);
-Status PlanStores(const Declaration& all, frontend::RootClient& cluster,
-                  const ApplyOptions& options, Plan* plan);
-Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan);
+  void Add(const Named& thing, std::string text, Action action) {
+    steps.push_back({thing.where, std::move(text), {std::move(action)}});
+  }
+};
+
+// The command's own, if it has one. No step may lock it out.
+struct Login {
+  std::string user, password;
+};
+
+// An error names the line that does not fit the cluster.
+Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& login);
+
+// Whether the store has a leader and its declared quota.
+bool Serves(const cairnpb::StoreList& list, const Store& store);
+
+// The parts of MakePlan.
+Status PlanUsers(const Declaration& all, const UserFacts& facts, const Login& login, Plan* plan);
+Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* plan);
+Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan);
 
 inline Status Conflict(const Named& thing, const std::string& why) {
   return Invalid(thing.where + ": " + why);

@@ -9,9 +9,6 @@
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
 #include "src/program/declare/plan.h"
-#include "src/services/objects/verbs.h"
-#include "src/services/s3/gateway/outcomes.h"
-#include "src/services/s3/wiring/webhook_command.h"
 
 namespace cairn::declare {
 namespace {
@@ -58,63 +55,22 @@ Status CheckRoomFor(const std::vector<Thing>& wanted, std::set<std::string> name
 
 class ObjectsPlanner {
  public:
-  ObjectsPlanner(frontend::RootClient& cluster, Plan* plan) : cluster_(cluster), plan_(*plan) {}
-
-  Status CheckRoomForBuckets(const std::vector<Bucket>& buckets) {
-    catalogpb::Read read;
-    read.set_list_buckets(true);
-    const auto listed = Read(read);
-    if (!listed.ok()) return listed.status();
-    std::set<std::string> names;
-    for (const catalogpb::Bucket& bucket : listed->buckets()) names.insert(bucket.name());
-    return CheckRoomFor(buckets, std::move(names), objects::kMaxBuckets, "buckets");
-  }
-
-  // This read needs the same version as the steps. A member of release 0.4 finds it malformed.
-  Status CheckFormatVersion() {
-    catalogpb::Read read;
-    read.set_bucket("any");
-    read.set_get_bucket(true);
-    Status answer = cluster_.Tell(objects::calls::kRead, read).status();
-    if (answer.code() != StatusCode::kInvalidArgument &&
-        answer.code() != StatusCode::kFailedPrecondition)
-      return answer;
-    return {StatusCode::kUnavailable,
-            "buckets, keys and webhooks need format version 6; upgrade every member first"};
-  }
+  ObjectsPlanner(const ObjectFacts& facts, Plan* plan) : facts_(facts), plan_(*plan) {}
 
   Status PlanWebhooks(const std::vector<Webhook>& webhooks) {
-    catalogpb::Read read;
-    read.mutable_events()->set_webhooks(true);
-    const auto listed = Read(read);
-    if (!listed.ok()) return listed.status();
-    std::set<std::string> names;
-    for (const catalogpb::EventQueue& queue : listed->event_answer().webhooks())
-      names.insert(queue.webhook().name());
-    if (Status s = CheckRoomFor(webhooks, std::move(names), objects::kMaxWebhooks, "webhooks");
-        !s.ok())
-      return s;
     for (const Webhook& wanted : webhooks) {
-      const Result<s3::WebhookState> state = s3::CompareWebhook(cluster_, wanted.webhook);
-      if (!state.ok()) return state.status();
-      if (*state == s3::WebhookState::kSame) continue;
-      const std::string verb = *state == s3::WebhookState::kMissing ? "create" : "update";
-      plan_.push_back(
-          {wanted.where, verb + " the webhook " + wanted.name,
-           [&cluster = cluster_, &wanted] { return s3::SetWebhook(cluster, wanted.webhook); }});
+      if (facts_.same_webhooks.contains(wanted.name)) continue;
+      const std::string verb = facts_.webhook_names.contains(wanted.name) ? "update" : "create";
+      plan_.Add(wanted, verb + " the webhook " + wanted.name, wanted.webhook);
     }
-    return OkStatus();
+    return CheckRoomFor(webhooks, facts_.webhook_names, objects::kMaxWebhooks, "webhooks");
   }
 
   Status PlanBucket(const Bucket& wanted) {
-    const size_t earlier_steps = plan_.size();
-    catalogpb::Read read;
-    read.set_bucket(wanted.name);
-    read.set_get_bucket(true);
-    const auto found = Read(read);
-    if (!found.ok()) return found.status();
-    const catalogpb::Bucket present =
-        found->buckets().empty() ? catalogpb::Bucket() : found->buckets(0);
+    const size_t earlier_steps = plan_.steps.size();
+    const auto found = facts_.buckets.find(wanted.name);
+    BucketFacts stored = found != facts_.buckets.end() ? found->second : BucketFacts();
+    const catalogpb::Bucket& present = stored.bucket;
     if (present.id() == 0) {
       catalogpb::Write write;
       write.set_create_bucket(true);
@@ -126,36 +82,29 @@ class ObjectsPlanner {
       return Conflict(wanted, "the bucket has object lock, so that and versioning stay on");
     }
     PlanSwitches(wanted, present);
-    if (Status s = wanted.policy ? PlanPolicy(wanted, *wanted.policy, present) : OkStatus();
-        !s.ok())
+    if (Status s = wanted.policy ? PlanPolicy(wanted, *wanted.policy, stored) : OkStatus(); !s.ok())
       return s;
     for (const catalogpb::Setting& setting : wanted.settings) {
-      read.set_get_setting(setting.kind());
-      const auto stored = Read(read);
-      if (!stored.ok()) return stored.status();
-      if (AreEqual(stored->setting(), setting)) continue;
+      if (AreEqual(stored.settings[setting.kind()], setting)) continue;
       catalogpb::Write write;
       *write.mutable_set_setting() = setting;
       Change(wanted,
              setting.cors().empty() ? "set the lifecycle rules of" : "set the CORS rules of",
              write);
     }
-    if (present.restore().running() && plan_.size() > earlier_steps)
+    if (present.restore().running() && plan_.steps.size() > earlier_steps)
       return Conflict(wanted,
                       "the bucket is being restored; finish that, or run `cairn bucket unlock`");
     return OkStatus();
   }
 
   Status PlanKeys(const Declaration& all) {
-    catalogpb::Read read;
-    read.set_list_access_keys(true);
-    auto listed = Read(read);
-    if (!listed.ok()) return listed.status();
-    if (Status s = PlanDefaultKey(all, &*listed); !s.ok()) return s;
-    auto count = static_cast<size_t>(listed->access_keys_size());
+    std::vector<catalogpb::AccessKey> keys = facts_.keys;
+    PlanDefaultKey(all, &keys);
+    size_t count = keys.size();
     for (const Key& wanted : all.keys) {
       const catalogpb::AccessKey* present = nullptr;
-      for (const catalogpb::AccessKey& key : listed->access_keys()) {
+      for (const catalogpb::AccessKey& key : keys) {
         if (Collide(key, wanted.key))
           return Conflict(wanted, "the key " + Quoted(key.name()) + " has this id or name already");
         if (key.name() == wanted.name) present = &key;
@@ -168,85 +117,43 @@ class ObjectsPlanner {
   }
 
  private:
-  Result<catalogpb::ReadReply> Read(const catalogpb::Read& read) {
-    return cluster_.Ask(objects::calls::kRead, read);
-  }
-
-  Result<bool> HasObjects() {
-    catalogpb::Read read;
-    read.set_list_buckets(true);
-    const auto listed = Read(read);
-    if (!listed.ok()) return listed.status();
-    return std::ranges::any_of(listed->buckets(), [](const catalogpb::Bucket& bucket) {
-      return bucket.objects() > 0 || bucket.versions() > 0;
-    });
-  }
-
-  // Whether a key with this id and this secret exists.
-  Result<bool> Works(const catalogpb::AccessKey& key) {
-    catalogpb::Read read;
-    read.set_get_access_key(true);
-    read.mutable_caller()->set_access_key(key.id());
-    read.mutable_caller()->set_key_serial(objects::SerialOfSecret(key.secret()));
-    const auto proof = Read(read);
-    if (!proof.ok()) return proof.status();
-    return proof->outcome() == catalogpb::OK;
-  }
-
   // If the plan removes the key, it is taken out of `listed`.
-  Status PlanDefaultKey(const Declaration& all, catalogpb::ReadReply* listed) {
+  void PlanDefaultKey(const Declaration& all, std::vector<catalogpb::AccessKey>* listed) {
     const Key known = TheDefaultKey();
-    auto& keys = *listed->mutable_access_keys();
+    std::vector<catalogpb::AccessKey>& keys = *listed;
     const bool allowed = all.default_key == DefaultKey::kAllowed && all.keys.empty();
-    if (allowed && keys.empty()) {
-      // It must not come back after the operator has removed it.
-      const Result<bool> used = HasObjects();
-      return !used.ok() || *used ? used.status() : PlanKey(known, nullptr);
-    }
+    // It must not come back after the operator has removed it.
+    if (allowed && keys.empty() && !facts_.has_objects) WriteKey(known, /*exists=*/false);
     // Earlier starts may have had it as their root key, and release 0.5.0 always did.
     const bool lacks_root_key = all.default_key != DefaultKey::kUnmentioned;
     const auto found = std::ranges::find_if(keys, [&](const catalogpb::AccessKey& key) {
       return key.id() == known.key.id() &&
              (key.name() == known.name || (lacks_root_key && key.name() == kRootKeyName));
     });
-    if (found == keys.end()) return OkStatus();
+    if (found == keys.end() || !facts_.default_key_works) return;
     const bool stays = allowed && std::ranges::all_of(keys, [&](const catalogpb::AccessKey& key) {
                          return &key == &*found || key.id().starts_with(objects::kConsoleKeyPrefix);
                        });
-    if (stays && objects::IsDefaultKey(*found)) return OkStatus();
-    const Result<bool> guessable = Works(known.key);
-    if (!guessable.ok() || !*guessable) return guessable.status();
+    if (stays && objects::IsDefaultKey(*found)) return;
     catalogpb::Write write;
     write.set_remove_access_key(found->id());
     if (stays) {
       // Only under its own name does it end with the next key.
-      Add(known, "remove the key " + found->name() + ", to rename it", write);
+      plan_.Add(known, "remove the key " + found->name() + ", to rename it", write);
       catalogpb::AccessKey& renamed = *write.mutable_fifth_key() = LimitsOf(*found);
       write.clear_remove_access_key();
       renamed.set_name(known.name);
       renamed.set_secret(known.key.secret());
-      Add(known, "create the key " + known.name, write);
-      return OkStatus();
+      plan_.Add(known, "create the key " + known.name, write);
+      return;
     }
-    Add(known, "remove the default key minioadmin, because there is another login", write);
+    plan_.Add(known, "remove the default key minioadmin, because there is another login", write);
     keys.erase(found);
-    return OkStatus();
-  }
-
-  void Add(const Named& thing, std::string text, const catalogpb::Write& write) {
-    plan_.push_back({thing.where, std::move(text), [&cluster = cluster_, write] {
-                       const auto reply = cluster.Tell(objects::calls::kWrite, write);
-                       if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
-                       if (reply->outcome() == catalogpb::NO_SUCH_USER)
-                         return Status(StatusCode::kUnavailable,
-                                       "the store `files` does not know its user yet");
-                       return Invalid(s3::ErrorOfOutcome(reply->outcome()).message);
-                     }});
   }
 
   void Change(const Bucket& bucket, const std::string& verb, catalogpb::Write write) {
     write.set_bucket(bucket.name);
-    Add(bucket, verb + " the bucket " + bucket.name, write);
+    plan_.Add(bucket, verb + " the bucket " + bucket.name, write);
   }
 
   void PlanSwitches(const Bucket& wanted, const catalogpb::Bucket& present) {
@@ -275,20 +182,16 @@ class ObjectsPlanner {
   }
 
   Status PlanPolicy(const Bucket& wanted, const catalogpb::Policy& policy,
-                    const catalogpb::Bucket& present) {
-    catalogpb::Read read;
-    read.set_bucket(wanted.name);
-    read.set_get_policy(true);
-    const auto stored = Read(read);
-    if (!stored.ok() || stored->policy() == policy.text()) return stored.status();
-    const bool is_own = !IsAnonymousPolicy(stored->policy(), wanted.name),
+                    const BucketFacts& stored) {
+    if (stored.policy == policy.text()) return OkStatus();
+    const catalogpb::Bucket& present = stored.bucket;
+    const bool is_own = !IsAnonymousPolicy(stored.policy, wanted.name),
                closes = policy.statements().empty(), opens = objects::IsPublic(policy);
     const bool blocked =
         opens && wanted.block_public_access.value_or(present.access_block().block_policy());
     if (wanted.keeps_own_policy && (is_own || blocked)) {
-      frontend::Complain(wanted.where + ": " + wanted.name +
-                             " keeps the policy or public access block that a client has set",
-                         0);
+      plan_.warnings.push_back(wanted.where + ": " + wanted.name +
+                               " keeps the policy or public access block that a client has set");
       return OkStatus();
     }
     if (blocked)
@@ -314,34 +217,36 @@ class ObjectsPlanner {
     const bool exists = present != nullptr;
     if (exists && !present->chosen() && present->id() != wanted.key.id())
       return Conflict(wanted, "a key of this name exists, with a random id; choose another name");
-    const Result<bool> works = Works(wanted.key);
-    if (!works.ok()) return works.status();
-    if (exists && *works && AreEqual(LimitsOf(*present), LimitsOf(wanted.key))) return OkStatus();
-    catalogpb::Write write;
-    *write.mutable_fifth_key() = wanted.key;
-    write.set_replaces_key(exists);
-    Add(wanted, (exists ? "update the key " : "create the key ") + wanted.name, write);
+    const bool same = exists && facts_.working_keys.contains(wanted.name) &&
+                      AreEqual(LimitsOf(*present), LimitsOf(wanted.key));
+    if (!same) WriteKey(wanted, exists);
     return OkStatus();
   }
 
-  frontend::RootClient& cluster_;
+  void WriteKey(const Key& wanted, bool exists) {
+    catalogpb::Write write;
+    *write.mutable_fifth_key() = wanted.key;
+    write.set_replaces_key(exists);
+    plan_.Add(wanted, (exists ? "update the key " : "create the key ") + wanted.name, write);
+  }
+
+  const ObjectFacts& facts_;
   Plan& plan_;
 };
 
 }  // namespace
 
-Status PlanObjects(const Declaration& all, frontend::RootClient& cluster, Plan* plan) {
-  const bool has_keys = !all.keys.empty() || all.default_key != DefaultKey::kUnmentioned;
-  if (all.webhooks.empty() && all.buckets.empty() && !has_keys) return OkStatus();
-  ObjectsPlanner planner(cluster, plan);
-  if (Status s = planner.CheckRoomForBuckets(all.buckets); !s.ok()) return s;
-  if (Status s = planner.CheckFormatVersion(); !s.ok()) return s;
+Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan) {
+  if (Status s = CheckRoomFor(all.buckets, facts.bucket_names, objects::kMaxBuckets, "buckets");
+      !s.ok())
+    return s;
+  ObjectsPlanner planner(facts, plan);
   if (Status s = planner.PlanWebhooks(all.webhooks); !s.ok()) return s;
   for (const Bucket& bucket : all.buckets) {
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
   }
   // Keys come last, so a client whose key works also finds its buckets.
-  return has_keys ? planner.PlanKeys(all) : OkStatus();
+  return all.mentions_keys() ? planner.PlanKeys(all) : OkStatus();
 }
 
 }  // namespace cairn::declare
