@@ -16,6 +16,7 @@ IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/data_node/", "src/libra
                         "src/convert/", "src/services/etcd/migration/", "src/services/stores/", "src/services/users/",
                         "src/services/jobs/local/", "src/services/setup/installation.",
                         "src/services/setup/member_calls.", "src/services/setup/checks.",
+                        "src/services/setup/inventory.cc", "src/services/setup/departure.cc",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
                         "src/services/volumes/wiring/local_database.cc",

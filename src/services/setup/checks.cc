@@ -38,10 +38,6 @@ Status WriteAndSync(env::FileSystem& files, const std::string& folder) {
 
 }  // namespace
 
-bool IsBelow(const std::string& path, const std::string& folder) {
-  return folder == "/" || (path + "/").starts_with(folder + "/");
-}
-
 Status Checks::OfMachine() {
   if (real_.loop().UnixNanos() / 1'000'000'000 < kEarliestSeconds)
     return Invalid("this machine's clock is years behind; set it, because certificates need it");

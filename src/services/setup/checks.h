@@ -14,9 +14,6 @@
 
 namespace cairn::setup {
 
-// Whether `path` is that folder, or in it. Neither may have links, ".." or a last "/".
-bool IsBelow(const std::string& path, const std::string& folder);
-
 class Checks {
  public:
   // All outlive it. `parts` know their users. The first is the member or node for which the token is.

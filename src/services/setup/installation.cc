@@ -94,46 +94,29 @@ void Pause(env::Duration time) {
 }
 
 Installation::Installation(env::FileSystem& files, const Machine& machine, pki::Role role)
-    : files_(files),
-      machine_(machine),
-      role_(role),
-      unit_(role == pki::Role::kMember ? "cairn" : "cairn-" + pki::NameOf(role)),
-      home_(machine.prefix + "/var/lib/" + unit_),
-      config_file_(role == pki::Role::kMember ? machine.prefix + "/etc/cairn.yml"
-                                              : EtcFile(pki::NameOf(role) + ".yml")),
-      pki_(files, home_ + "/pki") {}
+    : Layout(machine.prefix, role), files_(files), machine_(machine), pki_(files, pki_dir()) {}
 
 config::Runs Installation::process() const {
-  if (role_ == pki::Role::kMember) return config::Runs::kMember;
-  return role_ == pki::Role::kWorker ? config::Runs::kWorker : config::Runs::kDataNode;
+  if (is_member()) return config::Runs::kMember;
+  return role() == pki::Role::kWorker ? config::Runs::kWorker : config::Runs::kDataNode;
 }
 
 std::vector<std::string> Installation::disks() const {
-  if (role_ == pki::Role::kWorker) return {};
-  return machine_.disks.empty() ? std::vector(1, home_ + "/objects") : machine_.disks;
+  if (role() == pki::Role::kWorker) return {};
+  return machine_.disks.empty() ? std::vector(1, default_disk()) : machine_.disks;
 }
 
 Status Installation::FindUser() {
   if (!machine_.prefix.empty()) return OkStatus();
-  const auto found = env::posix::FindAccount(role_ == pki::Role::kWorker ? unit_ : "cairn");
+  const auto found = env::posix::FindAccount(role() == pki::Role::kWorker ? unit() : "cairn");
   if (!found) return Invalid("Cairn's users are missing; install its package, or give --prefix");
   account_ = *found;
   return OkStatus();
 }
 
-Status Installation::CheckOrigin() const {
-  if (files_.Exists(EtcFile(kLeavingFile)))
-    return Invalid("`cairn leave` was interrupted on this machine; run it again first");
-  for (const std::string& file : {config_file_, token_file()}) {
-    if (files_.Exists(file) && !files_.Exists(pki_.PathOf("peer-ca.pem")))
-      return Invalid(file + " is from another installation; remove it if that is gone for good");
-  }
-  return OkStatus();
-}
-
 Status Installation::MakeFolders() const {
-  if (Status s = env::posix::MakeFolderFor(home_, account_); !s.ok()) return s;
-  if (role_ == pki::Role::kWorker || finished()) return OkStatus();
+  if (Status s = env::posix::MakeFolderFor(home(), account_); !s.ok()) return s;
+  if (role() == pki::Role::kWorker || finished()) return OkStatus();
   for (const std::string& disk : machine_.disks) {
     if (Status s = env::posix::MakeFolderFor(disk, account_); !s.ok()) return s;
   }
@@ -148,14 +131,14 @@ Settings::value_type Installation::AddressSetting() const {
   const bool follows = text.ok()
                            ? OrEmpty(config::ReadAddressFrom(*text, members)) == machine_.address
                            : machine_.gets_member;
-  if (follows && role_ != pki::Role::kMember) return {"address-from", members};
+  if (follows && !is_member()) return {"address-from", members};
   return {"address", machine_.address};
 }
 
 Settings Installation::CommonSettings() const {
-  Settings settings = {AddressSetting(), {"pki-dir", home_ + "/pki"}};
-  if (role_ != pki::Role::kWorker) settings.emplace_back("disk", Join(disks(), ","));
-  if (role_ != pki::Role::kWorker && !machine_.zone.empty())
+  Settings settings = {AddressSetting(), {"pki-dir", pki_dir()}};
+  if (role() != pki::Role::kWorker) settings.emplace_back("disk", Join(disks(), ","));
+  if (role() != pki::Role::kWorker && !machine_.zone.empty())
     settings.emplace_back("zone", machine_.zone);
   return settings;
 }
@@ -165,7 +148,7 @@ Settings Installation::MemberSettings() const {
   settings.insert(settings.begin(), {"name", machine_.name});
   settings.insert(
       settings.end(),
-      {{"data-dir", data_dir()}, {"audit-log", home_ + "/audit"}, {"log-format", "text"}});
+      {{"data-dir", data_dir()}, {"audit-log", home() + "/audit"}, {"log-format", "text"}});
   if (!machine_.master_key_file.empty())
     settings.emplace_back("master-key-file", machine_.master_key_file);
   return settings;
@@ -173,9 +156,9 @@ Settings Installation::MemberSettings() const {
 
 // The member keeps its own URL first in the file `endpoints`, so these follow a new address.
 Status Installation::WriteClientFiles() const {
-  const auto read = [this](const std::string& name) {
+  const auto read = [this](const std::string& file) {
     const env::posix::ActingAs owner(account_);
-    return pki_.Read(name);
+    return pki_.Read(file);
   };
   const Result<std::string> authorities = read("ca.pem");
   if (!authorities.ok()) return authorities.status();
@@ -196,11 +179,11 @@ Status Installation::WriteClientFiles() const {
                            {"cert", pki_.PathOf("root.pem")},
                            {"key", pki_.PathOf("root.key")}};
   const std::string comment = "Makes this machine's root the cluster's root, for Cairn's commands.";
-  for (const auto& [name, text] :
+  for (const auto& [file, text] :
        Settings{{"client.sh", script}, {"client.yml", ToYaml(comment, client)}}) {
     // The operator may have edited those of a finished installation.
-    if (finished() && files_.Exists(EtcFile(name))) continue;
-    if (Status s = env::posix::ReplacePublicFile(EtcFile(name), text); !s.ok()) return s;
+    if (finished() && files_.Exists(EtcFile(file))) continue;
+    if (Status s = env::posix::ReplacePublicFile(EtcFile(file), text); !s.ok()) return s;
   }
   return OkStatus();
 }
@@ -209,19 +192,19 @@ Status Installation::FinishMember(Settings settings) const {
   if (Status s = WriteClientFiles(); !s.ok()) return s;
   // A machine that loses its data must not begin a new cluster, which would be open.
   settings.emplace_back("initial-cluster-state", "existing");
-  return env::posix::ReplacePublicFile(config_file_, ToYaml(kOriginOfSettings, settings));
+  return env::posix::ReplacePublicFile(config_file(), ToYaml(kOriginOfSettings, settings));
 }
 
 Status Installation::FinishNode(const std::string& node_token) const {
   if (Status s = env::ReplaceFile(files_, token_file(), node_token); !s.ok() || finished())
     return s;
   const Status named =
-      env::posix::ReplacePublicFile(defaults_file(), "FLAGS=--config-file=" + config_file_ + "\n");
+      env::posix::ReplacePublicFile(defaults_file(), "FLAGS=--config-file=" + config_file() + "\n");
   if (!named.ok()) return named;
   Settings settings = CommonSettings();
   settings.emplace_back("token", token_file());
-  settings.emplace_back(role_ == pki::Role::kWorker ? "scratch" : "data-dir", home_);
-  return env::posix::ReplacePublicFile(config_file_, ToYaml(kOriginOfSettings, settings));
+  settings.emplace_back(role() == pki::Role::kWorker ? "scratch" : "data-dir", home());
+  return env::posix::ReplacePublicFile(config_file(), ToYaml(kOriginOfSettings, settings));
 }
 
 bool Installation::HasSystemd() const {
@@ -229,42 +212,40 @@ bool Installation::HasSystemd() const {
 }
 
 Status Installation::Enable() const {
-  return HasSystemd() && machine_.starts ? Systemctl("enable", unit_, kTimeoutToStart) : OkStatus();
+  return HasSystemd() && machine_.starts ? Systemctl("enable", unit(), kTimeoutToStart)
+                                         : OkStatus();
 }
 
 Status Installation::Start(bool restart) const {
-  const std::string role = pki::NameOf(role_);
   if (!HasSystemd() || !machine_.starts) {
-    frontend::Say("Start the " + role + " with: " +
-                  (machine_.prefix.empty()
-                       ? "systemctl enable --now " + unit_
-                       : "cairn " + (role_ == pki::Role::kMember ? "server" : role) +
-                             " --config-file=" + ForShell(config_file_)));
+    frontend::Say("Start the " + name() + " with: " +
+                  (machine_.prefix.empty() ? "systemctl enable --now " + unit()
+                                           : "cairn " + (is_member() ? "server" : name()) +
+                                                 " --config-file=" + ForShell(config_file())));
     return OkStatus();
   }
-  frontend::Say("Starting the " + role + ". If this takes long, see `journalctl -u " + unit_ +
+  frontend::Say("Starting the " + name() + ". If this takes long, see `journalctl -u " + unit() +
                 "`.");
-  const Status started = Systemctl(restart ? "restart" : "start", unit_, kTimeoutToStart);
+  const Status started = Systemctl(restart ? "restart" : "start", unit(), kTimeoutToStart);
   if (started.ok()) return started;
-  return Invalid("the " + role + " is set up, but " + started.message() +
+  return Invalid("the " + name() + " is set up, but " + started.message() +
                  ". systemd keeps trying, and `cairn leave` takes this machine out again");
 }
 
 Status Installation::Stop(const std::string& lock_file) const {
   if (HasSystemd()) {
     for (const char* verb : {"disable", "stop"}) {
-      if (Status s = Systemctl(verb, unit_, kTimeoutToStop); !s.ok()) return s;
+      if (Status s = Systemctl(verb, unit(), kTimeoutToStop); !s.ok()) return s;
     }
     // A removed member ends with status 3, so its unit would stay in the list of failed ones.
-    (void)Systemctl("reset-failed", unit_, kTimeoutToStop, /*shows_errors=*/false);
+    (void)Systemctl("reset-failed", unit(), kTimeoutToStop, /*shows_errors=*/false);
   }
   if (!env::posix::TerminateHolderOf(lock_file)) return OkStatus();
   for (int tenths = 0; tenths < 600; ++tenths) {
     if (!env::posix::HolderOf(lock_file)) return OkStatus();
     Pause(env::milliseconds(100));
   }
-  return Invalid("the " + pki::NameOf(role_) + " does not end; stop the process that has " +
-                 lock_file);
+  return Invalid("the " + name() + " does not end; stop the process that has " + lock_file);
 }
 
 }  // namespace cairn::setup

@@ -1,5 +1,4 @@
-// Installation: the files and service of a member, data node or worker on this machine. The paths are
-// those of the units in packaging/.
+// Installation: the files and service of a member, data node or worker on this machine.
 #pragma once
 
 #include <memory>
@@ -14,12 +13,9 @@
 #include "src/services/frontend/command.h"
 #include "src/services/frontend/config/address.h"
 #include "src/services/pki/folder.h"
+#include "src/services/setup/layout.h"
 
 namespace cairn::setup {
-
-// In /etc/cairn, while `cairn leave` has taken this machine out, but not deleted all files yet. Each line
-// is a disk that it keeps.
-inline constexpr char kLeavingFile[] = "leaving";
 
 // What the operator has chosen.
 struct Machine {
@@ -49,15 +45,13 @@ inline std::string OrEmpty(const Result<std::string>& text) { return text.ok() ?
 // Flags and their values.
 using Settings = std::vector<std::pair<std::string, std::string>>;
 
-class Installation {
+class Installation : public Layout {
  public:
   // Both outlive it.
   Installation(env::FileSystem& files, const Machine& machine, pki::Role role);
 
   // Call it before the other steps. It changes nothing.
   Status FindUser();
-  // Refuses settings that are not from `cairn init` or `cairn join`, or whose keys are gone.
-  Status CheckOrigin() const;
   Status MakeFolders() const;
   // Without those for the first start.
   Settings MemberSettings() const;
@@ -73,18 +67,9 @@ class Installation {
   // For good, and also a process that was started by hand. That one holds `lock_file`.
   Status Stop(const std::string& lock_file) const;
 
-  pki::Role role() const { return role_; }
   config::Runs process() const;
-  bool finished() const { return files_.Exists(config_file_); }
-  const std::string& config_file() const { return config_file_; }
-  std::string token_file() const { return EtcFile(pki::NameOf(role_) + ".token"); }
-  std::string defaults_file() const { return machine_.prefix + "/etc/default/" + unit_; }
-  std::string EtcFile(const std::string& name) const {
-    return machine_.prefix + "/etc/cairn/" + name;
-  }
-  // Write to these four only as account().
-  const std::string& home() const { return home_; }
-  std::string data_dir() const { return home_ + "/data"; }
+  bool finished() const { return files_.Exists(config_file()); }
+  // Write to these two only as account().
   std::vector<std::string> disks() const;
   const pki::Folder& pki() const { return pki_; }
   env::posix::Account account() const { return account_; }
@@ -96,8 +81,6 @@ class Installation {
 
   env::FileSystem& files_;
   const Machine& machine_;
-  const pki::Role role_;
-  const std::string unit_, home_, config_file_;
   const pki::Folder pki_;
   env::posix::Account account_ = env::posix::OwnAccount();
 };

@@ -13,6 +13,7 @@
 #include "src/services/frontend/settings_calls.h"
 #include "src/services/objects/calls.h"
 #include "src/services/setup/checks.h"
+#include "src/services/setup/join_plan.h"
 #include "src/services/setup/leave_command.h"
 #include "src/services/setup/member_calls.h"
 
@@ -22,8 +23,6 @@ namespace {
 using env::posix::ActingAs;
 using frontend::Invocation;
 using frontend::Say;
-
-constexpr char kLeaveFirst[] = "; run `cairn leave` first";
 
 // 0 if it is no time.
 int64_t SecondsIn(std::string_view text) {
@@ -75,7 +74,39 @@ Result<Machine> ReadMachine(const Invocation& call, const pki::JoinToken* token)
   return machine;
 }
 
+// A repeated `cairn init` finds data too. This file tells it that the data is not from a restore.
 constexpr char kNewMark[] = "new-cluster";
+
+std::optional<std::string> FingerprintIn(env::FileSystem& files, const std::string& path) {
+  const Result<std::string> text = env::ReadWholeFile(files, path);
+  return text.ok() ? std::optional(pki::Fingerprint(*text)) : std::nullopt;
+}
+
+PartFiles ReadPartFiles(env::FileSystem& files, const Layout& at) {
+  PartFiles part{.layout = at,
+                 .finished = files.Exists(at.config_file()),
+                 .has_token = files.Exists(at.token_file()),
+                 .has_certificates = files.Exists(at.pki_dir() + "/peer-ca.pem"),
+                 .authorities = FingerprintIn(files, at.pki_dir() + "/ca.pem")};
+  const auto token = objects::ParseToken(OrEmpty(env::ReadWholeFile(files, at.token_file())));
+  if (token.ok()) part.cluster_of_token = token->key.cluster.value;
+  return part;
+}
+
+JoinFacts ReadJoinFacts(env::FileSystem& files, const Machine& machine, const Layout& at) {
+  JoinFacts facts{.part = ReadPartFiles(files, at),
+                  .worker = ReadPartFiles(files, Layout(machine.prefix, pki::Role::kWorker)),
+                  .wants_worker = machine.has_worker,
+                  .has_bubblewrap = static_cast<bool>(
+                      env::posix::FindProgram("bwrap", "/usr/local/bin:/usr/bin:/bin")),
+                  .is_leaving = files.Exists(at.leaving_file()),
+                  .trusted = FingerprintIn(files, at.EtcFile("ca.pem")),
+                  .has_member_data = files.Exists(at.data_dir() + "/member"),
+                  .marked_as_new = files.Exists(at.pki_dir() + "/" + kNewMark)};
+  if (const auto found = datadir::ReadIdentity(files, at.data_dir()); found.ok())
+    facts.identity = found->identity;
+  return facts;
+}
 
 class Installer {
  public:
@@ -83,20 +114,22 @@ class Installer {
 
   // `lifetime` is that of --certificate-lifetime, if it was given.
   Status Init(const std::string& lifetime) {
-    if (Status s = CheckMachine(member_); !s.ok()) return s;
-    if (member_.finished()) return StartAgain();
-    const auto earlier = datadir::ReadIdentity(files_, member_.data_dir());
-    if (Status s = CheckForInit(earlier); !s.ok()) return s;
+    if (Status s = Prepare(member_, nullptr); !s.ok()) return s;
+    if (plan_.only_starts) return StartAgain();
+    // Restored data may have its old disks.
+    if (Status s = plan_.kept_member ? OkStatus() : checks_->OfDisks(0); !s.ok()) return s;
+    if (Status s = TakeMasterKey(std::nullopt); !s.ok()) return s;
     if (Status s = MakeFolders(); !s.ok()) return s;
-    if (Status s = earlier.ok() ? OkStatus() : MarkAsNew(); !s.ok()) return s;
+    if (Status s = plan_.is_new_cluster ? MarkAsNew() : OkStatus(); !s.ok()) return s;
     const Result<std::unique_ptr<env::posix::Child>> server = StartAlone();
     if (!server.ok()) return server.status();
     MemberCalls calls(AsRoot(machine_.address), env::seconds(60), [&] {
       return (*server)->Poll() ? Invalid("the member has ended; see " + FirstLog()) : OkStatus();
     });
     if (Status s = calls.CloseCluster(); !s.ok()) return s;
-    if (earlier.ok()) {  // new members would look for it at its old URL
-      if (Status s = calls.MoveMember(earlier->identity.self.value, PeerUrl()); !s.ok()) return s;
+    if (const std::optional<NodeId> id =
+            plan_.kept_member) {  // new members would look for it at its old URL
+      if (Status s = calls.MoveMember(id->value, PeerUrl()); !s.ok()) return s;
     }
     if (Status s = ChooseSettings(calls, lifetime); !s.ok()) return s;
     if (Status s = AddWorker(calls); !s.ok()) return s;
@@ -110,7 +143,7 @@ class Installer {
     if (Status s = NoteEndpoints({}); !s.ok()) return s;
     if (Status s = member_.FinishMember(member_.MemberSettings()); !s.ok()) return s;
     // Even if a service does not start, the cluster exists, and the tokens will work.
-    const Status started = StartMember(/*new_worker=*/true);
+    const Status started = StartMember();
     Say("\nTo log in to the console at " + config::UrlOf(machine_.address, pki::kClientPort) +
         ", make a user:\n\n  cairn user add admin; cairn user join admin root");
     Say("\nWithin an hour, run one of these on each of two more machines:\n" + commands +
@@ -119,16 +152,8 @@ class Installer {
   }
 
   Status JoinMember(const pki::JoinToken& token) {
-    if (Status s = CheckMachine(member_); !s.ok()) return s;
-    if (member_.finished()) {
-      if (IsMemberOf(token)) return StartAgain();
-      return Invalid(std::string("this machine's member is of another cluster, or from before a "
-                                 "restore or a recovery") +
-                     kLeaveFirst);
-    }
-    if (Status s = CheckCluster(member_.EtcFile("ca.pem"), token.fingerprint); !s.ok()) return s;
-    if (files_.Exists(member_.data_dir() + "/member"))
-      return Invalid(member_.data_dir() + " has the data of an earlier member" + kLeaveFirst);
+    if (Status s = Prepare(member_, &token); !s.ok()) return s;
+    if (plan_.only_starts) return StartAgain();
     const Result<pki::Admission> admission = Approach(member_, token);
     if (!admission.ok()) return admission.status();
     if (Status s = NoteEndpoints({config::UrlOf(host_, pki::kClientPort)}); !s.ok()) return s;
@@ -146,19 +171,13 @@ class Installer {
     }
     settings.emplace_back("initial-cluster", Join(others->entries, ","));
     const Status written = member_.FinishMember(settings);
-    return written.ok() ? StartMember(/*new_worker=*/true) : written;
+    return written.ok() ? StartMember() : written;
   }
 
   // A node that has joined before keeps its settings, and gets a new token.
   Status JoinNode(const pki::JoinToken& token) {
     Installation& node = token.terms.role == pki::Role::kWorker ? worker_ : data_node_;
-    if (Status s = CheckMachine(node); !s.ok()) return s;
-    // It may have missed a replacement of the CAs. A restore changes the id, but keeps the CAs.
-    const auto old = objects::ParseToken(OrEmpty(env::ReadWholeFile(files_, node.token_file())));
-    if (!old.ok() || old->key.cluster.value != token.cluster) {
-      if (Status s = CheckCluster(node.pki().PathOf("ca.pem"), token.fingerprint); !s.ok())
-        return s;
-    }
+    if (Status s = Prepare(node, &token); !s.ok()) return s;
     if (Status s = Enrol(node, Approach(node, token)); !s.ok()) return s;
     Say("The " + pki::NameOf(token.terms.role) + " is set up in " + node.config_file() + ".");
     const Status enabled = node.Enable();
@@ -181,38 +200,22 @@ class Installer {
     return OkStatus();
   }
 
-  // Until MakeFolders, nothing on this machine changes.
-  Status CheckMachine(Installation& first) {
+  // Makes the plan, and checks the machine. `token` is null for `cairn init`. Until MakeFolders,
+  // nothing on this machine changes.
+  Status Prepare(Installation& first, const pki::JoinToken* token) {
     if (Status s = files_.Exists(LockFile()) ? Lock() : OkStatus(); !s.ok()) return s;
-    const bool new_member = &first == &member_ && !member_.finished();
-    if (new_member && machine_.has_worker &&
-        !env::posix::FindProgram("bwrap", "/usr/local/bin:/usr/bin:/bin")) {
+    const JoinFacts facts = ReadJoinFacts(files_, machine_, first);
+    const Result<JoinPlan> plan = token != nullptr ? PlanJoin(facts, *token) : PlanInit(facts);
+    if (!plan.ok()) return plan.status();
+    plan_ = *plan;
+    if (plan_.misses_bubblewrap)
       Say("This machine gets no worker for jobs, because the package bubblewrap is missing.");
-      machine_.has_worker = false;
-    }
-    for (Installation* part : {&first, new_member && machine_.has_worker ? &worker_ : nullptr}) {
+    for (Installation* part : {&first, plan_.adds_worker ? &worker_ : nullptr}) {
       if (part == nullptr) continue;
       if (Status s = part->FindUser(); !s.ok()) return s;
-      if (Status s = part->CheckOrigin(); !s.ok()) return s;
       parts_.push_back(part);
     }
     return checks_.emplace(machine_, parts_).OfMachine();
-  }
-
-  Status CheckForInit(const Result<datadir::FoundIdentity>& earlier) {
-    const Result<std::string> kept = member_.pki().Read("ca.pem");
-    // The other members would not trust new authorities.
-    if (earlier.ok() && !earlier->identity.alone() && !kept.ok()) {
-      return Invalid(
-          member_.data_dir() +
-          " is of a cluster with other members. Move it away, or see docs/operating/recovery.md");
-    }
-    if (Status s = CheckCluster(member_.EtcFile("ca.pem"), pki::Fingerprint(OrEmpty(kept)));
-        !s.ok())
-      return s;
-    // Restored data may have its old disks.
-    if (Status s = earlier.ok() ? OkStatus() : checks_->OfDisks(0); !s.ok()) return s;
-    return TakeMasterKey(std::nullopt);
   }
 
   Status MakeFolders() {
@@ -255,19 +258,6 @@ class Installer {
     return figures->master_key();
   }
 
-  // Old members that were started again could form a second cluster, which clients would trust too.
-  bool IsMemberOf(const pki::JoinToken& token) {
-    const auto found = datadir::ReadIdentity(files_, member_.data_dir());
-    if (found.ok()) return found->identity.cluster.value == token.cluster;
-    return CheckCluster(member_.pki().PathOf("ca.pem"), token.fingerprint).ok();
-  }
-
-  Status CheckCluster(const std::string& trusted_file, const std::string& fingerprint) {
-    const Result<std::string> trusted = env::ReadWholeFile(files_, trusted_file);
-    if (!trusted.ok() || pki::Fingerprint(*trusted) == fingerprint) return OkStatus();
-    return Invalid(trusted_file + " is of another cluster" + kLeaveFirst);
-  }
-
   // Until the cluster is closed, its member runs as a child that demands certificates. Only root has one.
   Result<std::unique_ptr<env::posix::Child>> StartAlone() {
     env::posix::ChildOptions options =
@@ -284,28 +274,21 @@ class Installer {
     return env::posix::Child::Start(options);
   }
 
-  // A repeated command finds data too. This mark tells it that the data is not from a restore.
   Status MarkAsNew() {
     const ActingAs owner(member_.account());
     return member_.pki().Write(kNewMark, "");
   }
 
-  // A restored cluster keeps the settings that it had, because compaction would drop its history.
   Status ChooseSettings(MemberCalls& calls, const std::string& lifetime) {
     const Result<env::DiskSpace> space = files_.Space(member_.data_dir());
     if (!space.ok()) return space.status();
-    const std::string mark = member_.pki().PathOf(kNewMark);
-    const bool is_new = files_.Exists(mark);
-    std::vector<frontend::SettingsChange> changes;
-    if (is_new) changes.push_back(frontend::LastingSettings(space->total_bytes));
-    if (!lifetime.empty()) changes.push_back({.values = {{"certificate-lifetime", lifetime}}});
-    for (const frontend::SettingsChange& change : changes) {
+    for (const auto& change : FirstSettings(plan_, space->total_bytes, lifetime)) {
       const auto answer = calls.Ask(frontend::kChangeSettingsCall, change);
       if (!answer.ok()) return answer.status();
       if (!answer->refusal.empty()) return Invalid(answer->refusal);
     }
     const ActingAs owner(member_.account());
-    return is_new ? files_.Remove(mark) : OkStatus();
+    return plan_.is_new_cluster ? files_.Remove(member_.pki().PathOf(kNewMark)) : OkStatus();
   }
 
   // A cluster from 0.4.0 has the lifetime in each member's file, and not among its settings.
@@ -360,15 +343,11 @@ class Installer {
         why + ")");
   }
 
-  // False: the member has not judged. It is too old, or this machine may have used the token itself.
+  // False: the member has not judged. This machine may have used the token itself.
   Result<bool> CheckWithMember(MemberCalls& member, const Installation& part,
                                const pki::JoinToken& token) {
     const Result<pki::CheckAnswer> answer = member.Ask(pki::kCheckCall, checks_->Request(token));
     const StatusCode code = answer.status().code();
-    if (code == StatusCode::kUnimplemented) {
-      Say("The member's release cannot check this machine's ports, name and clock.");
-      return false;
-    }
     if (code == StatusCode::kPermissionDenied && files_.Exists(part.pki().PathOf("peer.key")))
       return false;
     if (!answer.ok()) return answer.status();
@@ -414,13 +393,9 @@ class Installer {
 
   Result<pki::Admission> Redeem(MemberCalls& member, const Installation& part,
                                 const pki::JoinToken& token) {
-    Result<pki::Application> application = Apply(part, token);
+    const Result<pki::Application> application = Apply(part, token);
     if (!application.ok()) return application.status();
     Result<pki::Admission> answer = member.Ask(pki::kRedeemCall, *application);
-    if (&part == &member_ && answer.status().message() == frontend::MalformedCall().message()) {
-      application->member_key = application->root_key = "";  // as a member of 0.4.0 takes it
-      answer = member.Ask(pki::kRedeemCall, *application);
-    }
     if (!answer.ok() || answer->key.empty() == (token.terms.role != pki::Role::kMember))
       return answer;
     return Invalid("the member's answer does not fit the token");
@@ -436,13 +411,13 @@ class Installer {
     if (!admission.ok()) return admission.status();
     {
       const ActingAs owner(node.account());
-      if (Status s = pki::Save(files_, node.home() + "/pki", admission->files); !s.ok()) return s;
+      if (Status s = pki::Save(files_, node.pki_dir(), admission->files); !s.ok()) return s;
     }
     return node.FinishNode(admission->node_token);
   }
 
   Status AddWorker(MemberCalls& calls) {
-    if (!machine_.has_worker) return OkStatus();
+    if (!plan_.adds_worker) return OkStatus();
     const pki::Terms terms{.role = pki::Role::kWorker, .address = machine_.address};
     const Result<std::string> text = calls.Ask(pki::kInviteCall, terms);
     const Result<pki::JoinToken> token = text.ok() ? pki::ParseJoinToken(*text) : text.status();
@@ -450,23 +425,22 @@ class Installer {
   }
 
   Status StartAgain() {
-    const auto found = datadir::ReadIdentity(files_, member_.data_dir());
-    if (found.ok() && found->identity.removed)
-      return Invalid(std::string("this member was removed from its cluster") + kLeaveFirst);
     Say("This machine is set up already, and keeps its settings. `cairn invite` makes tokens.");
     const Status written = member_.WriteClientFiles();
-    return written.ok() ? StartMember(/*new_worker=*/false) : written;
+    return written.ok() ? StartMember() : written;
   }
 
-  Status StartMember(bool new_worker) {
-    const bool has_worker = machine_.has_worker && worker_.finished();
+  Status StartMember() {
+    const bool has_worker =
+        plan_.only_starts ? machine_.has_worker && worker_.finished() : plan_.adds_worker;
     if (Status s = member_.Enable(); !s.ok()) return s;
     if (Status s = has_worker ? worker_.Enable() : OkStatus(); !s.ok()) return s;
     if (Status s = member_.Start(/*restart=*/false); !s.ok()) {
       return Invalid(s.message() +
                      (has_worker ? ". To start the worker too, repeat this command" : ""));
     }
-    if (Status s = has_worker ? worker_.Start(new_worker) : OkStatus(); !s.ok()) return s;
+    if (Status s = has_worker ? worker_.Start(/*restart=*/plan_.adds_worker) : OkStatus(); !s.ok())
+      return s;
     Say("The member is set up in " + member_.config_file() + ". To use the cluster:\n\n  . " +
         member_.EtcFile("client.sh") + "; cairn status");
     return OkStatus();
@@ -477,6 +451,7 @@ class Installer {
   Installation member_{files_, machine_, pki::Role::kMember},
       worker_{files_, machine_, pki::Role::kWorker},
       data_node_{files_, machine_, pki::Role::kDataNode};
+  JoinPlan plan_;
   std::vector<const Installation*> parts_;  // that this command sets up
   std::optional<Checks> checks_;
   std::unique_ptr<env::FileLock> lock_;
