@@ -71,7 +71,6 @@ RULES = [
              "src/services/frontend/etcd/errors.cc": "decodes etcd's texts, which are its protocol",
              "src/services/jobs/local/tasks.cc": "cuts a message to its first line",
              "src/services/jobs/wiring/cluster_command.cc": "ends a message with a line break",
-             "src/services/setup/join_command.cc": "recognizes a member of 0.4.0, and a wrong clock",
              "src/services/volumes/session/channel.cc": "see command_line.cc",
              "src/services/volumes/wiring/volume_command.cc": "see command_line.cc",
          }),

@@ -334,13 +334,12 @@ class Installer {
 
   // With a wrong clock, this machine would blame the member's certificate, and only after a minute.
   static Status CheckCertificateTimes(const client::Options& options) {
-    const std::string why = MemberCalls(options).Tell(pki::kAuthorityCall).status().message();
-    if (why.find("not yet valid") == why.npos && why.find("has expired") == why.npos)
-      return OkStatus();
+    const Status why = MemberCalls(options).Tell(pki::kAuthorityCall).status();
+    if (why.reason() != Reason::kCertificateDates) return OkStatus();
     return Invalid(
         "this machine's clock and the member's differ too much; synchronise both, for "
         "example with chrony (" +
-        why + ")");
+        why.message() + ")");
   }
 
   // False: the member has not judged. This machine may have used the token itself.
