@@ -101,7 +101,7 @@ set(folders
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
   objects services
   program/config program/offline program/logging program/admin program/standby program/server
-  program/witness program/declare program/console program/data_node legacy program/cli)
+  program/witness program/declare program/console program/data_node program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
 if(PROJECT_IS_TOP_LEVEL)

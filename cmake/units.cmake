@@ -38,7 +38,7 @@ cairn_unit(zookeeper_tools zookeeper_admin zookeeper_backup zookeeper_client zoo
 
 cairn_unit(config config first_start logging member_files)
 cairn_unit(server admin console_server server witness_process)
-cairn_unit(cli cli legacy_start offline status_command)
+cairn_unit(cli cli offline status_command)
 
 if(CAIRN_TESTS)
   cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)

@@ -89,7 +89,7 @@ Cluster::Cluster(env::sim::World& world, const RunOptions& options, Violations& 
   std::ranges::sort(first.first.members);
   first_ = &ChecksOf(first);
   Random versions(options.seed ^ 0x7e25);
-  if (options.rolling_upgrade && versions.Chance(0.5)) began_with_ = version::kFirst;
+  if (options.rolling_upgrade && versions.Chance(0.5)) began_with_ = version::kOldestServed;
   for (const auto& node : nodes_) {
     if (options.rolling_upgrade) node->upgraded_in_life = versions.Between(1, 3);
     // A member that joins late must support every version that may be agreed on by then.
@@ -199,6 +199,11 @@ void Cluster::CheckMembers() {
 void Cluster::Start(size_t i) {
   Node& node = *nodes_[i];
   ++node.life;
+  // A cluster is born at the version of the founders that are up, and would refuse an older one.
+  for (size_t each = 0; each < size() && !born_; ++each)
+    born_ = member(each) != nullptr && member(each)->versions().served();
+  if (!born_ && i < options_.members)
+    node.upgraded_in_life = std::max(node.upgraded_in_life, node.life + 1);
   node.gone = false;
   node.host->Start([this, i](Process& process) { Open(i, process); });
 }
@@ -469,21 +474,6 @@ void Cluster::NoteDamagedFile(size_t i, const std::string& path) {
 void Cluster::SetHurt(size_t i) {
   nodes_[i]->hurt = nodes_[i]->was_damaged = true;
   nodes_[i]->map_version = 0;  // its catalog may be gone
-}
-
-bool Cluster::SpeakManyGroups() {
-  for (size_t i = 0; i < options_.members; ++i) {
-    if (!removed(i) && !Speaks(i).Contains(version::kManyGroups)) return false;
-  }
-  return true;
-}
-
-void Cluster::UpgradeAll() {
-  for (size_t i = 0; i < options_.members; ++i) {
-    if (Speaks(i).Contains(version::kManyGroups)) continue;
-    nodes_[i]->upgraded_in_life = nodes_[i]->life + 1;
-    host(i).Kill(CrashKind::kProcess);
-  }
 }
 
 // ---- Groups ----

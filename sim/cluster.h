@@ -90,10 +90,6 @@ class Cluster {
   };
   void ReopenSoon(size_t i, Reopening reopening) { nodes_[i]->reopening = reopening; }
   void CancelReopenings();
-  // Whether all members run a program that can have many groups.
-  bool SpeakManyGroups();
-  // Ends the members that do not. Their next start is with the newest program.
-  void UpgradeAll();
   // The member's disk failed, so it cannot continue and must be restarted.
   bool Stopped(size_t i);
   // The disk is known to be faulty. Until it is healed, it is not a violation if the member stops
@@ -221,6 +217,7 @@ class Cluster {
   std::vector<std::unique_ptr<Node>> nodes_;
   // The newest version that members support until they are upgraded.
   version::Version began_with_ = version::kSeventh;
+  bool born_ = false;  // a member has been seen to serve
   size_t repairs_ = 0;
 };
 

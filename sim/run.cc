@@ -111,7 +111,6 @@ class KeysRun final : public Simulation {
   }
 
   bool FinishStores() {
-    stores_finished_ = true;
     return stores_.Finish([this](const char* what, Condition done) {
       // A move has many steps, and each may wait for a snapshot or an election.
       return Must(2 * patience(), what, done);
@@ -122,7 +121,7 @@ class KeysRun final : public Simulation {
     if (!Must("no leader", [&] { return cluster_.Leader().has_value(); })) return false;
     // This saves CPU time. The stores that move have clients of their own, which go on.
     clients_.SetResting(true);
-    if (cluster_.SpeakManyGroups() && !FinishStores()) return false;
+    if (!FinishStores()) return false;
     clients_.SetResting(false);
     clients_.ResetProgress();
     if (!Must("a client got no answers", [&] { return clients_.AllMadeProgress(2); })) return false;
@@ -175,11 +174,6 @@ class KeysRun final : public Simulation {
   }
 
   void CheckStores() {
-    // A cluster with old programs has had no stores so far.
-    if (!stores_finished_) {
-      cluster_.UpgradeAll();
-      if (!FinishStores()) return;
-    }
     for (const auto& [group, clients] : stores_.clients()) {
       const std::vector<Committed> log = cluster_.CommittedCommands(group);
       CheckClients(*clients, log, Reference(log), cluster_.checks(group).violations());
@@ -211,7 +205,6 @@ class KeysRun final : public Simulation {
   Clients clients_{world_, cluster_, options_};
   Watchers watchers_{world_, cluster_, options_};
   Stores stores_{world_, cluster_, options_};
-  bool stores_finished_ = false;
   size_t succeeded_under_fire_ = 0;
   size_t leases_expired_ = 0;
   TrialOutcome trial_;

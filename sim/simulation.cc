@@ -155,7 +155,7 @@ bool Simulation::BreakLink() {
            std::ranges::all_of(voters, [this](size_t i) { return cluster_.member(i) != nullptr; });
   };
   if (!Must("a voter does not return", all_run)) return false;
-  if (voters.size() < 3 || cluster_.version() < version::kFifth) return true;
+  if (voters.size() < 3) return true;
   const size_t first = random.Below(voters.size());
   const size_t a = voters[first], b = voters[(first + 1) % voters.size()];
   broken_link_ = {a, b};

@@ -28,13 +28,11 @@ LAYERS = {
     "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
-    "src/program": "config declare data_node < offline logging < console legacy < admin standby < server < witness "
+    "src/program": "config declare data_node < offline logging < console < admin standby < server < witness "
                    "< cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}
-# Code for old releases is in one folder, but each part of it has the layer of the code that it extends.
-LEGACY = {"src/legacy/start/": "src/program/legacy/"}
 # Services and the object store see their member through host_view.h.
 SERVICES = ("src/services/", "src/objects/", "examples/queue_service/")
 WHOLE_HOST = tuple(f"src/cluster/member/{name}.h" for name in
@@ -42,8 +40,6 @@ WHOLE_HOST = tuple(f"src/cluster/member/{name}.h" for name in
 
 
 def parts(path):
-    for folder, layer in LEGACY.items():
-        path = path.replace(folder, layer)
     return [*path.split("/")[:-1], "."]
 
 

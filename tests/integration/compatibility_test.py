@@ -115,20 +115,12 @@ class Data(unittest.TestCase):
                 expected = json.loads((data.parent / "data.json").read_text(encoding="utf-8"))
                 self.check(members.members[0], expected)
                 self.goes_on(members, members.members[0], expected)
-                if RELEASED_FORMATS[data.parent.name] == 3:
-                    self.refuses_a_volume(members.members[0])
                 if RELEASED_FORMATS[data.parent.name] < FORMAT_VERSION:
                     self.rises(members.members[0])
                 self.converts(members, lambda m=members: contents.read(m.members[0])[0])
                 members.members[0].kill()
                 verified = run_cairn("verify", f"--data-dir={members.members[0].data_dir}")
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
-
-    def refuses_a_volume(self, member):
-        """A member that is not upgraded could not open it."""
-        create = "volume", "create", "early", "--copies=1", f"--endpoints={member.client}", "--command-timeout=1s"
-        wait_for(lambda: "upgrade every member" in run_cairn(*create).stderr, "a volume is refused",
-                 explain=member.log_text)
 
     def rises(self, member):
         """Without the members that are gone, the cluster goes on to today's format version

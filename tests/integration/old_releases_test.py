@@ -22,7 +22,7 @@ import kept_witness
 from cluster import BINARY, PATIENCE_S, ROOT, Cluster, Member, free_ports, run_cairn, wait_for
 
 RELEASE_0_2 = ROOT / "tests/compatibility/c1a4816"
-ORDER = 'member \\"old\\" still runs a release before 0.3'
+ORDER = 'member \\"old\\" still runs a release before 0.5.0'
 CONVERTING = "converting the store's files"
 UPGRADED_LOG = 3
 
@@ -99,13 +99,14 @@ class OldReleases(unittest.TestCase):
         self.assertFalse(has_rocksdb(members.members[0]))
         self.assertEqual(log_version(members.members[0]), UPGRADED_LOG)
 
-    def test_a_member_refuses_while_one_before_0_3_runs(self):
+    def test_a_member_refuses_while_one_before_0_5_runs(self):
         members, member = self.unpacked()
         own = cluster_id_of(member)
-        for highest in (1, 2, 3):
-            with dialled(member, hello(own, (1, 5)), hello(own, (3, 5)), hello(own, (1, 4)), hello(own, (1, highest))):
-                self.expect_refused(member, ORDER)
-        with dialled(member, hello(own, (1, 4)), hello(own ^ 1, (1, 3))):
+        with dialled(member, hello(own, (1, 7)), hello(own, (1, 5))):
+            self.expect_refused(member, ORDER)
+        with dialled(member, hello(own, (1, 6))):
+            self.expect_refused(member, "runs in a cluster below format version 6")
+        with dialled(member, hello(own, (1, 7)), hello(own ^ 1, (1, 3))):
             self.expect_whole(members)
 
     def test_a_new_member_does_not_join_beside_one(self):

@@ -10,12 +10,8 @@
 #include "src/base/fields.h"
 #include "src/base/types.h"
 #include "src/cluster/leader/comparison_round.h"
-#include "src/cluster/version/version.h"
 
 namespace cairn::leader {
-
-// A member of an earlier release can only hash all keys.
-inline constexpr version::Version kComparedParts = version::kSixth;
 
 // As for mvcc::HashScan::Limit.
 struct ComparedPart {

@@ -31,15 +31,13 @@ constexpr env::Duration kAlarmTimeout = env::seconds(10);
 
 StateComparison::StateComparison(env::Executor& executor, replica::Replica& replica,
                                  mvcc::Store& store, std::string store_name,
-                                 const membership::Cluster& cluster,
-                                 const version::Versions& versions, NodeId self,
+                                 const membership::Cluster& cluster, NodeId self,
                                  const ComparisonOptions& options,
                                  std::function<void(const Status&)> damaged)
     : executor_(executor),
       replica_(replica),
       store_(store),
       cluster_(cluster),
-      versions_(versions),
       self_(self),
       options_(options),
       damaged_(std::move(damaged)),
@@ -140,8 +138,7 @@ void StateComparison::Answer(Term term, std::string_view question,
   if (std::exchange(term_, term) != term) round_.reset();
   if (options_.interval > env::Duration(0) && cluster_.Members().size() > 1 && WantsRound(*asked)) {
     ComparedState state{store_.revision(), store_.compacted_revision()};
-    if (versions_.Allows(kComparedParts))
-      state.part = codec::Encode(ComparedPart{options_.part_versions, next_part_});
+    state.part = codec::Encode(ComparedPart{options_.part_versions, next_part_});
     round_.emplace(std::move(state));
     round_over_ = false;
     began_ = last_heard_ = executor_.Now();

@@ -25,7 +25,6 @@
 #include "src/cluster/leader/comparison_question.h"
 #include "src/cluster/leader/comparison_round.h"
 #include "src/cluster/membership/cluster.h"
-#include "src/cluster/version/versions.h"
 #include "src/env/timer.h"
 #include "src/replication/replica/replica.h"
 #include "src/store/mvcc/store.h"
@@ -58,9 +57,8 @@ class StateComparison {
   // arguments must outlive this object. After its destruction, the loop must not run completions of
   // the replica any more.
   StateComparison(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-                  std::string store_name, const membership::Cluster& cluster,
-                  const version::Versions& versions, NodeId self, const ComparisonOptions& options,
-                  std::function<void(const Status&)> damaged);
+                  std::string store_name, const membership::Cluster& cluster, NodeId self,
+                  const ComparisonOptions& options, std::function<void(const Status&)> damaged);
 
   // For replica::Replica::QueryHandler. Handles the questions of this kind.
   void Answer(Term term, std::string_view question, replica::Replica::QueryDone answer);
@@ -88,7 +86,6 @@ class StateComparison {
   replica::Replica& replica_;
   mvcc::Store& store_;
   const membership::Cluster& cluster_;
-  const version::Versions& versions_;
   const NodeId self_;
   const ComparisonOptions options_;
   std::function<void(const Status&)> damaged_;

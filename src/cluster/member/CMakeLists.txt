@@ -11,7 +11,7 @@ cairn_library(member
   SOURCES cluster_duties.cc disk_room.cc groups/controller.cc repair/failure_handler.cc group_member.cc host.cc
     host_io.cc host_loop.cc groups/leader_spread.cc groups/local_groups.cc groups/map_follower.cc groups/mover.cc
     groups/store_admin.cc groups/urgent_groups.cc loops/loop_log.cc loops/loop_sender.cc
-    lineage_keeper.cc rehearsal.cc store_handle.cc witness_keeper.cc
+    format_gate.cc lineage_keeper.cc lineage_rules.cc rehearsal.cc store_handle.cc witness_keeper.cc
   DEPS cairn_member_parts cairn_witness)
 
 cairn_library(service_store SOURCES service_store.cc DEPS cairn_member)
@@ -30,5 +30,5 @@ cairn_test(member_test BACKGROUND
 
 cairn_test(member_groups_test
   SOURCES groups/catalog_test.cc groups/groups_sim_test.cc groups/open_queue_test.cc loops/loops_test.cc
-    lineage_sim_test.cc store_handle_test.cc
+    lineage_rules_test.cc lineage_sim_test.cc store_handle_test.cc
   DEPS cairn_service_store cairn_etcd_kind cairn_proto cairn_env_sim)

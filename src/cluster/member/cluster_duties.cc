@@ -29,11 +29,13 @@ leader::LeaderMembersOptions RulesForMembers(HostLoop& host, const GroupState& s
 ClusterDuties::ClusterDuties(HostLoop& host, env::Executor& executor, replica::Replica& replica,
                              const GroupState& state, const GroupOptions& options,
                              std::function<bool()> rejoining)
-    : versions_(executor, host.board(), replica, state.versions, state.cluster, host.self(),
-                options.replica.election_timeout,
-                [&host, rejoins = std::move(rejoining)] {
-                  return !rejoins() && !host.catalog().doubtful;
-                }),
+    : versions_(
+          executor, host.board(), replica, state.versions, state.cluster, host.self(),
+          options.replica.election_timeout,
+          [&host, rejoins = std::move(rejoining)] {
+            return !rejoins() && !host.catalog().doubtful;
+          },
+          [&host](NodeId other) { return host.Reaches(other); }),
       members_(executor, replica, state.cluster, host.self(),
                std::bind_front(&HostLoop::ConnectedSince, &host),
                RulesForMembers(host, state, options)) {}

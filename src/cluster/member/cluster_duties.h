@@ -20,7 +20,10 @@ class ClusterDuties {
                 std::function<bool()> rejoining);
 
   // Call this from the replica's observer.
-  void OnReplicaChanged() { members_.OnReplicaChanged(); }
+  void OnReplicaChanged() {
+    versions_.OnReplicaChanged();
+    members_.OnReplicaChanged();
+  }
 
  private:
   version::VersionKeeper versions_;

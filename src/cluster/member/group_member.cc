@@ -7,6 +7,7 @@
 #include "src/base/mutation.h"
 #include "src/cluster/apply/site.h"
 #include "src/cluster/apply/skip.h"
+#include "src/cluster/member/disk_room.h"
 #include "src/cluster/member/groups/group_frames.h"
 #include "src/cluster/member/host_context.h"
 #include "src/cluster/member/loops/loop_log.h"
@@ -40,8 +41,8 @@ void ProposeSkipIfDue(GroupMember& group) {
     executor.Schedule(executor.Now() + group.election_timeout(),
                       [&group] { ProposeSkipIfDue(group); });
   };
-  group.replica().Propose(apply::SkipCommand(executor.UnixNanos(), /*only_if_due=*/true),
-                          env::Time::Never(), repeat);
+  group.ungated_replica().Propose(apply::SkipCommand(executor.UnixNanos(), /*only_if_due=*/true),
+                                  env::Time::Never(), repeat);
 }
 
 }  // namespace
@@ -108,7 +109,7 @@ Status GroupMember::Start() {
                                                       [this] { return rejoining(); });
     return OkStatus();
   }
-  mover_ = std::make_unique<Mover>(host_, scope_, *replica_, record_, options_.replica,
+  mover_ = std::make_unique<Mover>(host_, scope_, *gate_, record_, options_.replica,
                                    [this] { return host_.HasOpenCalls(*this); });
   FollowFirstGroup();
   if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
@@ -174,6 +175,7 @@ Status GroupMember::OpenReplica() {
   auto opened = replica::Replica::Create(env_, *options, wal_, scope_, state_->machine());
   if (!opened.ok()) return opened.status();
   replica_ = std::move(opened).value();
+  gate_ = std::make_unique<FormatGate>(scope_, *replica_, state_->versions);
   failures_ = std::make_unique<FailureHandler>(env_, host_, options_, *state_, *replica_);
   snapshots_ = std::make_unique<Snapshots>(
       env_, id(), options_.snapshots, options_.files, state_->home, store(), *replica_, scope_,
@@ -194,10 +196,10 @@ void GroupMember::StartLeaderDuties() {
   leases.min_checkpoint_period = options_.min_lease_checkpoint_period;
   leases.read_until = options_.read_until;
   if (loop_log_) leases.read_until = [this] { return host_.ReadUntil(); };
-  leases_ = std::make_unique<leader::LeaseDuties>(executor, *replica_, lessor(), self, leases);
+  leases_ = std::make_unique<leader::LeaseDuties>(executor, *gate_, lessor(), self, leases);
   if (damage().ok()) {
     comparison_ = std::make_unique<leader::StateComparison>(
-        executor, *replica_, store(), name(), cluster(), versions(), self, options_.comparison,
+        executor, *gate_, store(), name(), cluster(), self, options_.comparison,
         [this](const Status& why) { failures_->OnFailure(why); });
   }
   StartAutoCompactor();
@@ -206,7 +208,7 @@ void GroupMember::StartLeaderDuties() {
 void GroupMember::StartAutoCompactor() {
   auto_compactor_.reset();
   if (!auto_compaction_.on()) return;
-  auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *replica_, store(), name(),
+  auto_compactor_ = std::make_unique<leader::AutoCompactor>(scope_, *gate_, store(), name(),
                                                             host_.self(), auto_compaction_);
   auto_compactor_->ReportTo(board());
   auto_compactor_->SetLog(duty_log_);
@@ -258,6 +260,7 @@ void GroupMember::AnswerQuestions() {
 
 void GroupMember::Observe() {
   replica_->SetObserver([this] {
+    gate_->Review();
     if (times_leases_) leases_->OnReplicaChanged();
     if (cluster_duties_) cluster_duties_->OnReplicaChanged();
     UpdateServes();
@@ -313,8 +316,8 @@ void GroupMember::UpdateServes() {
     const NodeId self = host_.self();
     const raft::ConfState conf = replica_->status().conf;
     const bool leaves = !record_.wanted.Has(self) && AllWantedVote(record_, conf);
-    serving = !rejoining() && !leaves && std::ranges::binary_search(conf.voters, self) &&
-              (serves_ || !LacksUsers());
+    serving = versions().served() && !rejoining() && !leaves &&
+              std::ranges::binary_search(conf.voters, self) && (serves_ || !LacksUsers());
   }
   if (std::exchange(serves_, serving) != serving) host_.OnCopyChanged(/*tell=*/true);
 }
@@ -323,15 +326,13 @@ void GroupMember::SetRecord(const placement::StoreRecord& record) {
   if (record == record_) return;
   record_ = record;
   FollowFirstGroup();
-  UpdateServes();
   mover_->OnRecordChanged();
 }
 
 void GroupMember::FollowFirstGroup() {
   if (is_first()) return;
   const ClusterState& first = host_.cluster();
-  state_->versions.Follow(version::kManyGroups);
-  // A damaged first group has forgotten the version, and this store must not fall back to old rules.
+  // A damaged first group has forgotten the version, and this store must go on serving.
   state_->versions.Follow(version::Version(host_.context().required_format));
   if (first.serves) state_->versions.Follow(first.agreed);
   std::vector<membership::Member> members;
@@ -343,6 +344,8 @@ void GroupMember::FollowFirstGroup() {
     snapshots_->OnStranger(holder);              // a damaged state does not know whom to ask
   }
   cluster().Assign(members);
+  gate_->Review();
+  UpdateServes();
 }
 
 void GroupMember::OnFrame(NodeId from, uint8_t kind, SharedBytes payload) {

@@ -15,6 +15,7 @@
 #include "src/cluster/leader/lease_duties.h"
 #include "src/cluster/leader/state_comparison.h"
 #include "src/cluster/member/cluster_duties.h"
+#include "src/cluster/member/format_gate.h"
 #include "src/cluster/member/group_scope.h"
 #include "src/cluster/member/group_state.h"
 #include "src/cluster/member/groups/mover.h"
@@ -48,7 +49,7 @@ class GroupMember final : public KeyStoreCopy {
   bool serves() const override { return Own(serves_); }
   const Status& damage() const override { return state().damage; }
   void OnReadFailed(const Status& why) override { failures_->OnReadFailed(why); }
-  replica::Replica& replica() override { return *Own(replica_); }
+  replica::Replica& replica() override { return *Own(gate_); }
   mvcc::ObserverList<>& replica_observers() override { return replica_observers_; }
   void SetQueryHandler(command::QueryKind kind, replica::Replica::QueryHandler handler) override {
     query_handlers_[kind] = std::move(handler);
@@ -88,12 +89,16 @@ class GroupMember final : public KeyStoreCopy {
 
   // ---- For the process
 
+  // For the steps that bring the cluster to version::kOldestServed. All else uses replica().
+  replica::Replica& ungated_replica() { return *Own(replica_); }
+  // Call this inside each entry that may have raised the version.
+  void OnVersionChanged() { gate_->Review(); }
   FailureHandler& failures() { return *failures_; }
   // Proposes a command for one of the leader's duties. It goes through the DutyLog if one is set.
   void ProposeDuty(std::string_view command, env::Time deadline,
                    replica::Replica::ProposeDone done) {
     if (duty_log_ != nullptr) return duty_log_->ProposeDuty(command, deadline, std::move(done));
-    replica_->Propose(command, deadline, std::move(done));
+    gate_->Propose(command, deadline, std::move(done));
   }
   const GroupOptions& options() const { return options_; }
   // This member has lost its promises, and no leader has readmitted it yet. It neither votes nor
@@ -167,6 +172,7 @@ class GroupMember final : public KeyStoreCopy {
   wal::Wal& wal_;
   std::unique_ptr<GroupState> state_;
   std::unique_ptr<replica::Replica> replica_;
+  std::unique_ptr<FormatGate> gate_;
   std::unique_ptr<FailureHandler> failures_;
   std::unique_ptr<Snapshots> snapshots_;
   std::unique_ptr<leader::LeaseDuties> leases_;

@@ -14,7 +14,6 @@
 #include "src/cluster/member/witness_keeper.h"
 #include "src/cluster/membership/commands.h"
 #include "src/cluster/membership/removed.h"
-#include "src/cluster/version/lineages.h"
 #include "src/net/transport/notice.h"
 #include "src/store/command/command.h"
 
@@ -68,8 +67,6 @@ Status Host::Start() {
   // This may find that the log has lost something, which the catalog must then record.
   if (Status s = (*loaded)->Start(); !s.ok()) return s;
   if (Status s = context().map->Load(io.log()); !s.ok()) return s;
-  if (context().map->map().version() > 0 && !options().speaks.Contains(version::kManyGroups))
-    return version::DoesNotSpeak(version::kManyGroups, options().speaks);
   PublishCatalog();
   auto found = FindGroupFolders(env().files, GroupsFolder(options().store_folder));
   if (!found.ok()) return found.status();
@@ -84,7 +81,6 @@ Status Host::Start() {
 void Host::StartControl() {
   controller_ = std::make_unique<Controller>(*this, *context().map);
   spread_ = std::make_unique<LeaderSpread>(*this);
-  if (!options().speaks.Contains(version::kManyGroups)) return;
   SetFrameHandler(kLeadsFrame, kLeadsFrame,
                   [this](NodeId from, uint8_t, const SharedBytes& payload) {
                     spread_->OnReport(from, WireReader(payload.view()).Varint());
@@ -173,6 +169,7 @@ void Host::ObserveFirstGroup(GroupMember& opened) {
     context().TellIo(*this, [agreed = opened.versions().agreed()](HostIo& io) {
       io.lineage().OnAgreed(agreed);
     });
+    opened.OnVersionChanged();
     PublishSoon();
     if (cluster_observer_) cluster_observer_();
   });
@@ -220,7 +217,7 @@ std::shared_ptr<const ClusterState> Host::ReadCluster() {
   std::vector<NodeId> ever = state->removed;
   for (const membership::Member& member : state->members) ever.push_back(member.id);
   for (const NodeId id : ever) {
-    if (const auto range = own.versions().Of(id)) state->speaks[id] = *range;
+    if (own.versions().HasPublished(id)) state->speaks[id] = *own.versions().Of(id);
   }
   state->agreed = own.versions().agreed();
   state->alone = alone_;
@@ -280,7 +277,7 @@ void Host::Report() {
   const bool judged = status.raft.leader == kNobody || status.raft.last_index == LogIndex();
   context().TellIo(*this,
                    [now = std::move(status)](HostIo& io) mutable { io.OnStatus(std::move(now)); });
-  must_report_ = judged || AwaitsIdentity();
+  must_report_ = judged || identity() == 0;
 }
 
 void Host::RefreshPeers() {
@@ -288,13 +285,9 @@ void Host::RefreshPeers() {
   context().TellIo(*this, [](HostIo& io) { io.RefreshPeers(); });
 }
 
-bool Host::AwaitsIdentity() const {
-  return options().speaks.highest >= version::kLineages && identity() == 0;
-}
-
 // An idle leader needs an entry to settle the identity. Publishing its versions again is harmless.
 void Host::PollLineage() {
-  if (!AwaitsIdentity()) return;
+  if (identity() != 0) return;
   env::Executor& own = group().env().executor;
   own.Schedule(own.Now() + options().replica.heartbeat_interval, [this, &own] {
     Report();
@@ -305,8 +298,8 @@ void Host::PollLineage() {
       std::string command;
       command::Encode(command::Kind::kMemberVersion,
                       version::EncodePublished({self(), options().speaks}), &command);
-      group().replica().Propose(command, own.Now() + options().replica.election_timeout,
-                                background::LogFailure("settle the cluster's identity"));
+      group().ungated_replica().Propose(command, own.Now() + options().replica.election_timeout,
+                                        background::LogFailure("settle the cluster's identity"));
     });
   });
 }

@@ -111,7 +111,6 @@ class Host final : public HostLoop {
   void PublishCatalog();
   FirstGroupStatus ReadStatus();
   void Report();
-  bool AwaitsIdentity() const;
   void PollLineage();
 
   bool alone_ = options().alone_at_start;

@@ -63,13 +63,14 @@ Status HostIo::Listen(const membership::Cluster& cluster) {
     }
   }
   options.formats = {options_.speaks.lowest.value, options_.speaks.highest.value};
-  options.agreed_format = [this] { return lineage_.agreed().value; };
+  options.agreed_format = [this] {
+    return std::max(lineage_.agreed(), options_.speaks.oldest_served()).value;
+  };
   transport::Gate* const gate = lineage_.Guard(options);
   options.introduction = [this] { return Introduce(nullptr); };
   options_.free_ports();
   bridges_ = bridge::Bridges::Make(env_.executor, env_.network, bridge::PortKind::kPeer);
-  if (options_.speaks.Contains(version::kBridges))
-    bridges_->Follow([this] { return BridgeRoutes(); });
+  bridges_->Follow([this] { return BridgeRoutes(); });
   auto made = transport::CreateForApplicants(
       {env_.executor, env_.files, *bridges_}, std::move(options), this, gate,
       [this](const transport::Applicant& applicant) { return Introduce(&applicant); });
@@ -116,12 +117,8 @@ std::string HostIo::Introduce(const transport::Applicant* applicant) {
   return membership::EncodeIntroduction(own);
 }
 
-// Older programs would warn of each probe. But a member that has agreed on nothing yet may need a
-// bridge to get there.
 bridge::Routes HostIo::BridgeRoutes() const {
-  const version::Version agreed = lineage_.agreed();
-  if (first_.cluster == nullptr || (agreed > version::kFirst && agreed < version::kBridges))
-    return {};
+  if (first_.cluster == nullptr) return {};
   std::vector<env::Address> all;
   for (const auto& [id, addresses] : peer_addresses_->peers()) {
     const auto member = first_.cluster->Find(id);

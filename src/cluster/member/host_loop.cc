@@ -66,7 +66,6 @@ void HostLoop::HandleMainFrames() {
                     context_->TellAll(*this,
                                       [from](HostLoop& loop) { loop.room_->OnNotice(from); });
                   });
-  if (!options().speaks.Contains(version::kManyGroups)) return;
   SetFrameHandler(
       kPrioritizeFrame, kPrioritizeFrame, [this](NodeId, uint8_t, const SharedBytes& payload) {
         const GroupId id(WireReader(payload.view()).Varint());
@@ -186,7 +185,7 @@ void HostLoop::RemoveObserver(GroupObserver* observer) { std::erase(observers_, 
 
 void HostLoop::OnOpened(GroupMember& opened) {
   if (opened.files() != nullptr) {
-    if (short_manifests_) opened.files()->AllowShortManifest();
+    opened.files()->AllowShortManifest();
     scrubber_->Add(opened.id(), opened.store(), *opened.files(),
                    [&opened](const Status& why) { opened.failures().OnFailure(why); });
   }
@@ -251,12 +250,7 @@ void HostLoop::SetCluster(std::shared_ptr<const ClusterState> newer, const std::
   if (now.members == before->members && now.agreed == before->agreed &&
       now.serves == before->serves)
     return;
-  const bool shortens = !short_manifests_ && now.agreed >= version::kShortManifests;
-  short_manifests_ = short_manifests_ || shortens;
-  for (GroupMember* open : OpenGroups()) {
-    open->FollowFirstGroup();
-    if (shortens && open->files() != nullptr) open->files()->AllowShortManifest();
-  }
+  for (GroupMember* open : OpenGroups()) open->FollowFirstGroup();
 }
 
 const auth::Directory& HostLoop::users() const {

@@ -140,7 +140,6 @@ class HostLoop : public HostView {
   std::vector<GroupObserver*> observers_;
   env::TurnTask tell_of_stores_, tell_of_cluster_, publish_statuses_;
   bool others_must_tell_ = false;  // their observers, at the next publication of statuses
-  bool short_manifests_ = false;
   env::Time read_until_;
   bool read_until_asked_ = false;
 

@@ -9,13 +9,13 @@
 
 #include "src/base/log.h"
 #include "src/cluster/member/groups/group_frames.h"
+#include "src/cluster/member/lineage_rules.h"
 #include "src/raft/codec.h"
 
 namespace cairn::member {
 namespace {
 
 using transport::Lineage;
-using version::kLineages;
 
 // Tells backups that the cluster has existed under its id before it had this identity.
 constexpr uint64_t kUpgradedBit = 1;
@@ -75,20 +75,18 @@ Status LineageKeeper::Load() {
 }
 
 transport::Gate* LineageKeeper::Guard(transport::Options& options) {
-  if (!on_) return nullptr;
   options.on_older_connected = [this](NodeId peer, uint32_t highest) { older_[peer] = highest; };
-  options.may_send_to_older = std::bind_front(&LineageKeeper::OnSendingToOlder, this);
+  // In the first group, an old program halts at the agreement. The other groups have no such entry,
+  // so there it would skip the commands that it does not know.
+  options.may_send_to_older = [this](NodeId peer, const transport::Frame&) {
+    return older_.at(peer) >= RequiredFormat();
+  };
   return this;
 }
 
 void LineageKeeper::OnOpened() {
   agreed_ = first_.cluster->agreed;
-  if (!on_) return;
   file_.SetHistory(HasHistory(first_));
-  // Release 0.4.0 has run here, and did not record what it took.
-  const auto before = first_.cluster->speaks.find(options_.self);
-  if (before != first_.cluster->speaks.end() && before->second.highest == version::kFifth)
-    RecordFormat(version::kFifth.value);
   RecordAgreedFormat();
 }
 
@@ -103,12 +101,10 @@ Status LineageKeeper::Noted(Status recorded) {
 bool LineageKeeper::Leads() const { return first_.raft.leader == options_.self; }
 
 void LineageKeeper::Lead() {
-  if (!on_ || lineage().settled || !Leads()) return;
+  if (lineage().settled || !Leads()) return;
   const raft::NodeStatus& status = first_.raft;
   const Term term = status.term;
   const bool just_elected = std::exchange(led_, term) != term;
-  // An older program would acknowledge entries without recording the identity.
-  if (lineage().mixed && agreed_ < kLineages) return file_.SetHistory(true);
   if (proposed_ != term)
     settles_at_ = (just_elected ? status.commit_index : status.last_index).Next();
   const bool alone =
@@ -185,46 +181,32 @@ bool LineageKeeper::LearnFrom(const Lineage& theirs) {
   const bool same = own.identity != 0 && own.identity == theirs.identity;
   if (theirs.settled && !own.settled && (same || membership::PredatesIdentity(own)))
     return Noted(file_.Adopt(theirs)).ok();
-  return !same || !theirs.mixed || RecordMixed();
+  return true;
 }
 
 bool LineageKeeper::FollowLeader(const Lineage& theirs, const SharedBytes& payload) {
   const Lineage& own = lineage();
-  const bool predates = membership::PredatesIdentity(theirs);
-  if (own.settled && (own.identity == theirs.identity || predates)) return true;
-  if (predates && theirs.identity == 0 && membership::PredatesIdentity(own)) return true;
+  if (own.settled && own.identity == theirs.identity) return true;  // saves the decoding
   const std::optional<Term> term = TermOfLeader(payload);
   if (!term || *term < first_.raft.term) return true;
-  if (own.settled) return false;
-  if (theirs.settled || theirs.term >= std::max(*term, own.term))
-    return Noted(file_.Adopt(theirs)).ok();
-  // The leader has proposed nothing. It waits for older programs, or its disk has failed.
-  if (!predates || !RecordMixed()) return false;
-  file_.SetHistory(true);
-  return true;
-}
-
-bool LineageKeeper::RecordMixed() {
-  Lineage next = lineage();
-  next.mixed = true;
-  return file_.Record(next).ok();
+  const LeaderVerdict verdict = JudgeLeader(own, theirs, *term);
+  if (verdict == LeaderVerdict::kAdopt) return Noted(file_.Adopt(theirs)).ok();
+  return verdict == LeaderVerdict::kTake;
 }
 
 // ---- The format ----
 
 void LineageKeeper::OnAgreed(version::Version agreed) {
   agreed_ = agreed;
-  if (on_) RecordAgreedFormat();
+  RecordAgreedFormat();
 }
 
 // False: the disk has failed.
-bool LineageKeeper::RecordAgreedFormat() {
-  return agreed_ < version::kFifth || RecordFormat(agreed_.value);
-}
+bool LineageKeeper::RecordAgreedFormat() { return RecordFormat(agreed_.value); }
 
 bool LineageKeeper::RecordFormat(uint32_t format) {
-  if (format <= lineage().format) return true;
-  if (format >= kLineages.value && !parts_.lock_out_old_programs().ok()) return false;
+  if (format <= lineage().format || format < version::kOldestServed.value) return true;
+  if (!parts_.lock_out_old_programs().ok()) return false;
   Lineage next = lineage();
   next.format = format;
   if (!file_.Record(next).ok()) return false;
@@ -234,7 +216,7 @@ bool LineageKeeper::RecordFormat(uint32_t format) {
 
 // A lower format in the lineage may be a mere precaution, on which the cluster never agreed.
 uint32_t LineageKeeper::RequiredFormat() const {
-  return lineage().format >= kLineages.value ? lineage().format : 0;
+  return lineage().format >= version::kOldestServed.value ? lineage().format : 0;
 }
 
 // ---- Frames ----
@@ -244,22 +226,10 @@ bool LineageKeeper::OnSending(const transport::Frame& frame) {
   return RecordAgreedFormat() || !IsOfNamedStore(frame.kind, frame.head);
 }
 
-// In the first group, an old program halts at the agreement. The other groups have no such entry,
-// so there it would skip the commands that it does not know.
-bool LineageKeeper::OnSendingToOlder(NodeId peer, const transport::Frame& frame) {
-  const uint32_t highest = older_.at(peer);
-  if (highest < RequiredFormat()) return false;
-  if (highest < kLineages.value && !RecordMixed()) return false;
-  return highest >= lineage().format || !IsOfNamedStore(frame.kind, frame.head);
-}
-
 bool LineageKeeper::OnReceiving(const transport::Remote& from, uint8_t kind,
                                 const SharedBytes& payload) {
-  if (from.highest_format < RequiredFormat()) return false;
-  if (!from.lineage && !RecordMixed()) return false;
-  // A program that tells no lineage may hold any format that it speaks.
-  const uint32_t untold = std::min(from.highest_format, version::kFifth.value);
-  const Lineage theirs = from.lineage.value_or(Lineage{.mixed = true, .format = untold});
+  if (!from.lineage || from.highest_format < RequiredFormat()) return false;
+  const Lineage& theirs = *from.lineage;
   if (!LearnFrom(theirs)) return false;
   if (!IsOfNamedStore(kind, payload.view())) {
     if (replica::FrameKind{kind} != replica::FrameKind::kRaft) return true;

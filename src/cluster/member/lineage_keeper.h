@@ -21,7 +21,6 @@
 #include "src/cluster/member/first_group_status.h"
 #include "src/cluster/member/member_options.h"
 #include "src/cluster/membership/lineage.h"
-#include "src/cluster/version/lineages.h"
 #include "src/env/log_limit.h"
 #include "src/net/transport/gate.h"
 
@@ -69,17 +68,14 @@ class LineageKeeper final : public transport::Gate {
   Status Noted(Status recorded);
   bool LearnFrom(const transport::Lineage& theirs);
   bool FollowLeader(const transport::Lineage& theirs, const SharedBytes& payload);
-  bool RecordMixed();
   bool RecordAgreedFormat();
   bool RecordFormat(uint32_t format);
   uint32_t RequiredFormat() const;
-  bool OnSendingToOlder(NodeId peer, const transport::Frame& frame);
 
   env::Executor& executor_;
   const MemberOptions& options_;
   const FirstGroupStatus& first_;
   const Parts parts_;
-  const bool on_ = options_.speaks.highest >= version::kLineages;
   membership::LineageFile file_;
   version::Version agreed_ = version::kFirst;
   std::map<NodeId, uint32_t> older_;  // the highest format of each peer with an older program

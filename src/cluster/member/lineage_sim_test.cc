@@ -23,6 +23,7 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
   ~Lineages() override { End(); }
 
   void Run(std::initializer_list<size_t> members, version::Version speaks = kSixth) {
+    speaks_ = speaks;
     for (const size_t i : members) {
       Kill(i, CrashKind::kPower);
       Start(i, [speaks](MemberOptions& o, env::sim::Process&) {
@@ -54,9 +55,17 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
     }));
     return i % kMembers;
   }
-  // All stop, and the first two lose their disks.
-  void LoseMajority() {
+  // All stop. Data below kSixth is left as its release has written it, without a lineage.
+  void StopAll() {
     for (size_t i = 0; i < kMembers; ++i) Kill(i);
+    for (size_t i = 0; i < kMembers && speaks_ < kSixth; ++i) {
+      ASSERT_TRUE(hosts_[i]->disk().Lose("/data/lineage"));
+      ASSERT_TRUE(hosts_[i]->disk().Lose("/data/lineage.copy"));
+    }
+  }
+  // The first two also lose their disks.
+  void LoseMajority() {
+    StopAll();
     for (size_t i = 0; i < 2; ++i) ASSERT_TRUE(hosts_[i]->disk().Lose("/data"));
   }
   // The third member misses a write, and then meets one of the two that have lost it.
@@ -91,6 +100,8 @@ class Lineages : public ::testing::TestWithParam<int>, public TrioBase {
     };
     EXPECT_TRUE(Until([&] { return std::ranges::all_of(processes_[2]->peer_stats(), refuses); }));
   }
+
+  version::Version speaks_;  // of the last start
 };
 INSTANTIATE_TEST_SUITE_P(Seeds, Lineages, ::testing::Range(1, 4));
 
@@ -186,22 +197,10 @@ TEST_P(Lineages, ANewClusterCannotTellAnOldMemberThatItWasRemoved) {
 TEST_P(Lineages, AnUpgradedClusterGetsAnIdentityAlsoForAMemberThatIsAway) {
   Run({0, 1, 2}, kFifth);
   ASSERT_TRUE(Put(0));
-  Run({1, 2});
-  world_.RunFor(seconds(10));
-  EXPECT_EQ(Identity(2), 0u);
-  Kill(2);
-  Run({0});
+  StopAll();
+  Run({0, 1});
   ASSERT_TRUE(Until([&] { return Identity(0) != 0; }));
   EXPECT_EQ(Identity(0) % 2, 1u);
-  Run({2});
-  EXPECT_TRUE(AllAgree() && Put(2));
-}
-
-TEST_P(Lineages, AnOlderFounderMayComeLate) {
-  Run({0, 1});
-  ASSERT_TRUE(Put(0));
-  Run({2}, kFifth);
-  ASSERT_TRUE(Put(2) && Put(2));
   Run({2});
   EXPECT_TRUE(AllAgree() && Put(2));
 }

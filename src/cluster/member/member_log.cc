@@ -74,9 +74,7 @@ Status MemberLog::OpenWal(uint64_t log_id) {
   options.segment_bytes = options_.wal.segment_bytes;
   options.inline_sync_bytes = options_.wal.inline_sync_bytes;
   options.go_on_without_data = true;
-  // Simulated members also stand for the releases before the tables.
-  auto wal = options_.speaks.Contains(version::kObjects) ? OpenUpgraded(env_, options)
-                                                         : wal::Wal::Open(env_, options);
+  auto wal = OpenUpgraded(env_, options);
   if (!wal.ok()) return wal.status();
   wal_ = std::move(wal).value();
   return OkStatus();

@@ -39,7 +39,8 @@ class StoreCopy {
   virtual background::Board& board() const = 0;
 
   // Whether new calls of clients should go to this copy. False while it is damaged or catching up
-  // after a move, and shortly before a move takes it out of the group.
+  // after a move, and shortly before a move takes it out of the group. A named store also waits for
+  // version::kOldestServed.
   virtual bool serves() const = 0;
   // Not Ok: the state is damaged, for this reason, and is being fetched from another member.
   virtual const Status& damage() const = 0;
@@ -48,6 +49,7 @@ class StoreCopy {
 
   // ---- Its log
 
+  // Its requests wait for version::kOldestServed: see FormatGate.
   virtual replica::Replica& replica() = 0;
   // Called when the leader changes or the replica stops.
   virtual mvcc::ObserverList<>& replica_observers() = 0;

@@ -19,7 +19,8 @@ using env::seconds;
 using version::Range;
 using version::Version;
 
-constexpr Range kOld{Version(1), Version(1)};
+constexpr Range kOld{Version(1), version::kOldestServed};
+constexpr Range kBeforeServed{Version(1), version::kFifth};
 constexpr Range kNew{Version(1), version::kRehearsal};
 
 class VersionsTest : public ::testing::Test, public TrioBase {
@@ -57,22 +58,35 @@ class VersionsTest : public ::testing::Test, public TrioBase {
   // Whether the log has anything of the rehearsed version.
   bool Rehearsed() { return members_[2]->store().revision() > 1; }
 
+  bool Put(size_t i) {
+    return ProposeAndWait(i, command::Kind::kPut, PutOf("k"), seconds(20)).ok();
+  }
+  void StopAll() {
+    for (size_t i = 0; i < kMembers; ++i) Kill(i);
+  }
+  bool IsRefused(size_t i) {
+    const auto refuses = [](const transport::PeerStats& peer) {
+      return !peer.connected && peer.last_error.find("start a newer program") != std::string::npos;
+    };
+    return Until([&] { return std::ranges::all_of(processes_[i]->peer_stats(), refuses); });
+  }
+
   env::Duration heartbeat_interval_ = milliseconds(50);
   env::Duration election_timeout_ = milliseconds(500);
 };
 
 TEST_F(VersionsTest, TheVersionRisesWithTheLastMemberThatIsReplaced) {
   StartAll(kOld);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   Start(0, kNew);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   Start(1, kNew);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   // Until then each member may be downgraded.
   Start(0, kOld);
   Run();
   Start(2, kNew);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   EXPECT_FALSE(Rehearsed());
   Start(0, kNew);
   EXPECT_EQ(Agreed(), kNew.highest);
@@ -86,7 +100,62 @@ TEST_F(VersionsTest, AClusterOfNewProgramsAgreesByItself) {
   EXPECT_EQ(Agreed(), kNew.highest);
 }
 
-// A script adds users as soon as its new cluster is healthy. That call waits 5 s for the version.
+TEST_F(VersionsTest, AMajorityOfFoundersBeginsAtTheNewestVersion) {
+  Start(0, kNew);
+  Start(1, kNew);
+  ASSERT_TRUE(Until([&] { return members_[0] != nullptr; }));
+  ASSERT_TRUE(Put(0));  // it waits at the gate
+  EXPECT_EQ(members_[0]->versions().agreed(), kNew.highest);
+  // Both can get the first stores, and the third one cannot.
+  for (size_t i = 0; i < kMembers; ++i)
+    EXPECT_EQ(members_[0]->versions().HasPublished(first_[i].id), i < 2) << i;
+  Start(2, kOld);
+  Run();
+  EXPECT_TRUE(IsRefused(2));
+  EXPECT_EQ(members_[2]->replica().status().last_index, LogIndex());
+  Start(2, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+  EXPECT_TRUE(members_[0]->versions().HasPublished(first_[2].id));
+}
+
+TEST_F(VersionsTest, FoundersOfTwoReleasesBeginAtTheOlderOne) {
+  Start(0, kNew);
+  Start(1, kOld);
+  EXPECT_EQ(Agreed(), kOld.highest);
+}
+
+TEST_F(VersionsTest, OldDataMigratesWithABareMajorityAndServesNobodyBefore) {
+  StartAll(kBeforeServed);
+  ASSERT_EQ(Agreed(), kBeforeServed.highest);
+  ASSERT_TRUE(Put(0));
+  StopAll();
+  Start(0, kNew);
+  Start(2, kBeforeServed);
+  Run();
+  EXPECT_EQ(ProposeAndWait(0, command::Kind::kPut, PutOf("k")).reason(), Reason::kTimedOut);
+  const Outcome early = Propose(0, command::Kind::kPut, PutOf("k"), seconds(30));
+  Start(1, kNew);
+  ASSERT_TRUE(Until([&] { return early->has_value(); }));
+  EXPECT_TRUE((*early)->ok()) << **early;
+  EXPECT_EQ(members_[0]->store().revision(), 3);
+  // A later version waits for the third member, as in any upgrade.
+  EXPECT_EQ(members_[0]->versions().agreed(), version::kOldestServed);
+  EXPECT_TRUE(IsRefused(2));
+  Start(2, kNew);
+  EXPECT_EQ(Agreed(), kNew.highest);
+}
+
+// No state was flushed, so each member begins again with the version of an empty log.
+TEST_F(VersionsTest, ARestartIsNotTakenForABirth) {
+  StartAll(kOld);
+  ASSERT_EQ(Agreed(), kOld.highest);
+  StopAll();
+  Start(0, kNew);
+  Start(1, kNew);
+  EXPECT_EQ(Agreed(), kOld.highest);
+}
+
+// A script adds users as soon as its new cluster is healthy. That call waits for the version.
 TEST_F(VersionsTest, ALongElectionTimeoutDoesNotDelayTheAgreement) {
   heartbeat_interval_ = seconds(10);
   election_timeout_ = seconds(50);
@@ -98,13 +167,13 @@ TEST_F(VersionsTest, ALongElectionTimeoutDoesNotDelayTheAgreement) {
   ASSERT_TRUE(
       Until(3 * election_timeout_, [&] { return std::ranges::all_of(members_, has_leader); }));
   const auto agrees = [](GroupMember* m) { return m->versions().agreed() == kNew.highest; };
-  EXPECT_TRUE(Until(seconds(3), [&] { return std::ranges::all_of(members_, agrees); }));
+  EXPECT_TRUE(Until(seconds(1), [&] { return std::ranges::all_of(members_, agrees); }));
 }
 
 TEST_F(VersionsTest, TheVersionMayRiseInSteps) {
-  constexpr Range kBetween{Version(1), version::kGuardedCommands};
+  constexpr Range kBetween{Version(1), version::kSeventh};
   StartAll(kOld);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   for (size_t i = 0; i < kMembers; ++i) Start(i, kBetween);
   EXPECT_EQ(Agreed(), kBetween.highest);
   EXPECT_FALSE(Rehearsed());
@@ -133,7 +202,7 @@ TEST_F(VersionsTest, AMemberThatIsAwayCountsAsWhatItPublishedLast) {
   Start(1, kNew);
   Run();
   hosts_[2]->Kill(env::sim::CrashKind::kPower);
-  EXPECT_EQ(Agreed(), Version(1));
+  EXPECT_EQ(Agreed(), kOld.highest);
   Start(2, kNew);
   EXPECT_EQ(Agreed(), kNew.highest);
   // From now on an absent member does not delay anything, and returns with the version it had.
@@ -155,7 +224,7 @@ TEST_F(VersionsTest, AnOlderProgramIsRefusedOnceTheVersionHasRisen) {
   // This member's state does not hold it yet, but its lineage does.
   Start(1, kOld);
   Run();
-  EXPECT_NE(opened_[1].message().find("this program speaks 1: start"), std::string::npos)
+  EXPECT_NE(opened_[1].message().find("this program speaks 1 to 6: start"), std::string::npos)
       << opened_[1];
   // With the right programs, all continue.
   Start(0, kNew);

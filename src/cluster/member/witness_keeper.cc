@@ -28,7 +28,7 @@ env::Time WitnessKeeper::Deadline() const {
   return host_.executor().Now() + 5 * options_.replica.election_timeout;
 }
 
-// The mark needs a version that a new cluster agrees on only once the witness's are published.
+// The leader of a new cluster waits for the witness's versions, so these pass the gate.
 void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
                           const witness::Greeting& greeting) {
   const auto done = [this, id = member.id](const Result<std::string>& outcome) {
@@ -36,7 +36,7 @@ void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
     if (!outcome.ok()) WarnOfRefusal(id, outcome.status().message());
   };
   std::string command;
-  if (!member.is_witness && first.versions().Allows(version::kManyGroups)) {
+  if (!member.is_witness && first.versions().served()) {
     proposing_ = true;
     command = membership::WitnessCommand(member.id, greeting.name);
     return first.replica().ProposeConfChange(command, Deadline(), done);
@@ -50,7 +50,7 @@ void WitnessKeeper::Admit(GroupMember& first, const membership::Member& member,
     return;
   }
   proposing_ = true;
-  first.replica().Propose(command, Deadline(), done);
+  first.ungated_replica().Propose(command, Deadline(), done);
 }
 
 void WitnessKeeper::WarnOfRefusal(NodeId id, const std::string& why) {

@@ -14,9 +14,8 @@
 
 namespace cairn::placement {
 
-// MakeSharded gives a store's name to another group, perhaps just before a change arrives. So from
-// this version on, a change may have `if_named`. It then does nothing to a group with another name.
-inline constexpr version::Version kNamedChanges = version::kSixth;
+// MakeSharded gives a store's name to another group, perhaps just before a change arrives. So a change
+// may have `if_named`. It then does nothing to a group with another name.
 
 struct Create {
   std::string name;

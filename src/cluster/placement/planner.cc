@@ -38,7 +38,8 @@ Planner::Planner(const StoreMap& map, const membership::Cluster& cluster,
         map.all(), [&](const auto& store) { return store.second.wanted.Has(member.id); });
     // A witness speaks no older version, and publishes its name only after it is marked.
     const auto speaks = versions.Of(member.id);
-    const bool known = speaks && (speaks->lowest < version::kManyGroups || !member.name.empty());
+    const bool known = versions.HasPublished(member.id) &&
+                       (speaks->lowest < version::kManyGroups || !member.name.empty());
     candidates_.push_back({member.id, known, reachable(member.id), static_cast<size_t>(copies),
                            random.Next(), zone_of ? zone_of(member.id) : ""});
   }

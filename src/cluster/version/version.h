@@ -17,7 +17,7 @@ struct Version : StrongInt<Version, uint32_t> {
   using StrongInt::StrongInt;
 };
 
-// Every cluster starts with this version.
+// The version of an empty log.
 inline constexpr Version kFirst{1};
 // Users, roles, and commands with a guard (src/services/etcd/state/guard.h).
 inline constexpr Version kGuardedCommands{2};
@@ -33,6 +33,10 @@ inline constexpr Version kSixth{6};
 inline constexpr Version kSeventh{7};
 // Stands in for the next version in upgrade tests. Never released.
 inline constexpr Version kRehearsal{8};
+
+// No member serves below this version, and none talks to a program that does not speak it. So only
+// the replay of a log may ask for this version or an earlier one.
+inline constexpr Version kOldestServed = kSixth;
 
 // The features of kFifth.
 inline constexpr Version kBatchedWrites = kFifth;
@@ -60,8 +64,10 @@ inline constexpr Version kVolumeAges = kFifth;
 // The versions that a program supports.
 struct Range {
   Version lowest = kFirst;
-  Version highest = kFirst;
+  Version highest = kSeventh;
   bool Contains(Version v) const { return lowest <= v && v <= highest; }
+  // Tests make old data with a program that speaks less.
+  Version oldest_served() const { return highest < kOldestServed ? highest : kOldestServed; }
   friend bool operator==(const Range&, const Range&) = default;
 };
 

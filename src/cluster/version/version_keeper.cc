@@ -14,16 +14,32 @@ namespace {
 
 // Proposals may give up early, because the keeper tries again.
 constexpr int kTimeoutInElections = 5;
-// A new cluster needs up to two checks: one to publish, and one to agree. Meanwhile
-// `etcdctl user add` waits, but only for 5 s, whatever the election timeout is.
 constexpr env::Duration kLongestCheckInterval = env::seconds(1);
+// While clients wait for the version, or new stores for this member.
+constexpr env::Duration kHastyCheckInterval = env::milliseconds(10);
+// How long a leader waits for connected members to publish their versions themselves. Those that do
+// get their replicas of the first stores at once.
+constexpr env::Duration kPublishTimeout = env::seconds(3);
+
+std::string PublishCommand(NodeId member, Range speaks) {
+  std::string command;
+  command::Encode(command::Kind::kMemberVersion, EncodePublished({member, speaks}), &command);
+  return command;
+}
+
+std::string AgreeCommand(Version version) {
+  std::string command;
+  command::Encode(command::Kind::kClusterVersion, EncodeAgreed(version), &command);
+  return command;
+}
 
 }  // namespace
 
 VersionKeeper::VersionKeeper(env::Executor& executor, background::Board& board,
                              replica::Replica& replica, const Versions& versions,
                              const membership::Cluster& cluster, NodeId self,
-                             env::Duration election_timeout, std::function<bool()> ready)
+                             env::Duration election_timeout, std::function<bool()> ready,
+                             std::function<bool(NodeId)> reaches)
     : executor_(executor),
       replica_(replica),
       versions_(versions),
@@ -31,11 +47,18 @@ VersionKeeper::VersionKeeper(env::Executor& executor, background::Board& board,
       self_(self),
       election_timeout_(election_timeout),
       ready_(std::move(ready)),
+      reaches_(std::move(reaches)),
       runner_(executor, "", std::min(election_timeout, kLongestCheckInterval)),
       job_(runner_, "agree on the version of the formats", "",
-           std::bind_front(&VersionKeeper::Pass, this),
-           [this] { return replica_.health().ok() && (!published_ || !NextCommand().empty()); }) {
+           std::bind_front(&VersionKeeper::Pass, this), [this] {
+             return replica_.health().ok() &&
+                    (!published_ || !versions_.served() || !NextCommand().empty());
+           }) {
   runner_.ReportTo(board);
+}
+
+void VersionKeeper::OnReplicaChanged() {
+  if (!published_ || !versions_.served()) wake_.Soon([this] { job_.Poll(); });
 }
 
 // It goes on after each command, because publishing may have been the only thing missing.
@@ -49,9 +72,22 @@ env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
                 {{"formats", ToString(versions_.speaks())}});
     }
     published_ = published;
-    const std::string command = NextCommand();
-    if (command.empty()) break;
     const env::Time deadline = executor_.Now() + kTimeoutInElections * election_timeout_;
+    const Term term = replica_.term();
+    // After a start, the state may be below kOldestServed only because the log is not replayed yet.
+    if (!versions_.served() && replica_.leader() == self_ && caught_up_in_ != term) {
+      const Status read = co_await background::ReadIndex(replica_, deadline);
+      if (!read.ok()) co_return read;
+      caught_up_in_ = term;
+      caught_up_at_ = executor_.Now();
+      continue;
+    }
+    const std::string command = NextCommand();
+    if (command.empty()) {
+      if (versions_.served() && (published || !cluster_.Find(self_))) break;
+      co_await env::Sleep(executor_, kHastyCheckInterval);
+      continue;
+    }
     const Status applied = co_await background::Propose(replica_, command, deadline);
     if (!applied.ok()) co_return applied;
   }
@@ -59,23 +95,36 @@ env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
 }
 
 std::string VersionKeeper::NextCommand() const {
-  std::string command;
   // A member that is not in the list yet cannot publish anything.
-  if (versions_.Of(self_) != versions_.speaks()) {
-    if (cluster_.Find(self_).has_value() && ready_()) {
-      command::Encode(command::Kind::kMemberVersion, EncodePublished({self_, versions_.speaks()}),
-                      &command);
-    }
-    return command;
-  }
-  if (replica_.leader() != self_) return command;
+  if (versions_.Of(self_) != versions_.speaks())
+    return cluster_.Find(self_) && ready_() ? PublishCommand(self_, versions_.speaks()) : "";
+  if (replica_.leader() != self_) return "";
+  if (!versions_.served()) return NextStepToServe();
   std::vector<NodeId> members;
   for (const membership::Member& member : cluster_.Members()) members.push_back(member.id);
   Version all = versions_.HighestOfAll(members);
   if (MUTATION("version-agreed-by-leader")) all = versions_.speaks().highest;
-  if (all > versions_.agreed())
-    command::Encode(command::Kind::kClusterVersion, EncodeAgreed(all), &command);
-  return command;
+  return all > versions_.agreed() ? AgreeCommand(all) : "";
+}
+
+// Every release applies these commands alike. An older program is refused as a peer, so no member
+// that takes part speaks less than what is published for it.
+std::string VersionKeeper::NextStepToServe() const {
+  if (caught_up_in_ != replica_.term()) return "";
+  const Version least = versions_.speaks().oldest_served();
+  const bool patient = executor_.Now() < caught_up_at_ + kPublishTimeout;
+  const std::vector<membership::Member> members = cluster_.Members();
+  Version to = versions_.speaks().highest;
+  for (const membership::Member& member : members) {
+    const std::optional<Range> speaks = versions_.Of(member.id);
+    if ((!speaks || speaks->highest < least) && patient && reaches_(member.id)) return "";
+    if (speaks) to = std::min(to, std::max(speaks->highest, least));
+  }
+  for (const membership::Member& member : members) {
+    const std::optional<Range> speaks = versions_.Of(member.id);
+    if (!speaks || !speaks->Contains(to)) return PublishCommand(member.id, Presume(speaks, to));
+  }
+  return AgreeCommand(to);
 }
 
 }  // namespace cairn::version

@@ -2,6 +2,9 @@
 // leader's keeper also proposes the highest version that all members support. See
 // docs/operating/versions.md.
 //
+// A cluster below kOldestServed serves nobody, so its leader does not wait for absent members. It
+// publishes for them: the newest version if they have never run, and otherwise kOldestServed.
+//
 // Use on the executor's thread only.
 #pragma once
 
@@ -26,11 +29,16 @@ class VersionKeeper {
   // member is `ready` to begin one without a rejoin request.
   VersionKeeper(env::Executor& executor, background::Board& board, replica::Replica& replica,
                 const Versions& versions, const membership::Cluster& cluster, NodeId self,
-                env::Duration election_timeout, std::function<bool()> ready);
+                env::Duration election_timeout, std::function<bool()> ready,
+                std::function<bool(NodeId)> reaches);
+
+  // Call this from the replica's observer.
+  void OnReplicaChanged();
 
  private:
   env::Routine<Status> Pass(background::Job& job);
   std::string NextCommand() const;
+  std::string NextStepToServe() const;
 
   env::Executor& executor_;
   replica::Replica& replica_;
@@ -39,9 +47,14 @@ class VersionKeeper {
   const NodeId self_;
   const env::Duration election_timeout_;
   const std::function<bool()> ready_;
+  const std::function<bool(NodeId)> reaches_;
   bool published_ = false;  // as of the last pass
+  // The last term in which this member, as the leader, has applied all earlier entries, and when.
+  Term caught_up_in_;
+  env::Time caught_up_at_;
   background::Runner runner_;
   background::Job job_;
+  env::Timer wake_{executor_};
 };
 
 }  // namespace cairn::version

@@ -62,6 +62,12 @@ std::optional<Range> Versions::Of(NodeId member) const {
   return range;
 }
 
+// No program speaks only one such version.
+bool Versions::IsPresumed(NodeId member) const {
+  const std::optional<Range> range = Of(member);
+  return range && range->lowest == range->highest && range->lowest >= kOldestServed;
+}
+
 Version Versions::HighestOfAll(std::span<const NodeId> members) const {
   Range common{kFirst, Version(UINT32_MAX)};
   for (const NodeId member : members) {
@@ -82,6 +88,13 @@ void Versions::Agree(mvcc::WriteTxn& txn, Version to) {
   CHECK_GT(to, agreed_);
   txn.SetSystem(std::string(kAgreedKey), codec::Encode(codec::Always(kRecordVersion), to));
   agreed_ = to;
+}
+
+// A member that has a catalog keeps the look of its own record, so it may get new stores.
+Range Presume(const std::optional<Range>& published, Version to) {
+  const bool has_catalog =
+      published && published->highest >= kManyGroups && published->lowest < kOldestServed;
+  return {has_catalog ? published->lowest : to, to};
 }
 
 std::string EncodePublished(const Published& published) { return codec::Encode(published); }

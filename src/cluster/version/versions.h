@@ -27,6 +27,8 @@ class Versions {
   Range speaks() const { return speaks_; }
   // The version that all members support now and in future. Cheap.
   Version agreed() const { return agreed_; }
+  // False in a new cluster, and in one with old data, until its leader has raised the version.
+  bool served() const { return agreed_ >= speaks_.oldest_served(); }
   // Whether formats that came with version `v` may be written to the log or sent to peers.
   bool Allows(Version v) const;
   // The same for a client that asks for something of that version. The error is FailedPrecondition.
@@ -34,6 +36,10 @@ class Versions {
 
   // The versions that the member has published.
   std::optional<Range> Of(NodeId member) const;
+  // Whether the record is only the leader's, for a member that has not run since stores have catalogs.
+  bool IsPresumed(NodeId member) const;
+  // Whether the member has said itself which versions it speaks.
+  bool HasPublished(NodeId member) const { return Of(member) && !IsPresumed(member); }
   // The highest version that all of `members` have published. kFirst if one of them has published
   // nothing.
   Version HighestOfAll(std::span<const NodeId> members) const;
@@ -51,6 +57,9 @@ class Versions {
   const Range speaks_;
   Version agreed_;  // a copy of the record, so that a write need not read it
 };
+
+// The record that a leader publishes for an absent member, so that the cluster can agree on `to`.
+Range Presume(const std::optional<Range>& published, Version to);
 
 // The bodies of the commands, see docs/reference/formats/records.md#commands. Decoding returns
 // nothing for malformed bytes.

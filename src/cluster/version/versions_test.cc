@@ -90,6 +90,19 @@ TEST_F(VersionsTest, BodiesComeBackAndNonsenseIsRefused) {
   EXPECT_EQ(DecodeAgreed("\xff\xff\xff\xff\xff\x01"), std::nullopt);  // more than 32 bits
 }
 
+TEST_F(VersionsTest, OnlyAMemberWithACatalogKeepsTheLookOfItsOwnRecord) {
+  const Versions versions(h_.store(), {});
+  Publish(members_[0], Presume(std::nullopt, kSeventh));
+  Publish(members_[1], Presume(kBoth, kSixth));
+  Publish(members_[2], Presume(Range{kFirst, kFifth}, kSixth));
+  EXPECT_FALSE(versions.HasPublished(members_[0]));
+  EXPECT_FALSE(versions.HasPublished(members_[1]));
+  EXPECT_TRUE(versions.HasPublished(members_[2]));
+  Publish(members_[0], Presume(versions.Of(members_[0]), kSixth));
+  EXPECT_TRUE(versions.IsPresumed(members_[0]));
+  EXPECT_EQ(versions.HighestOfAll(members_), kSixth);
+}
+
 TEST(RangeTest, SaysWhatItContains) {
   EXPECT_FALSE(kLater.Contains(Version(2)));
   EXPECT_TRUE(kLater.Contains(Version(3)));

@@ -8,7 +8,6 @@
 #include "src/cluster/membership/addresses.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/cluster/membership/peer_advice.h"
-#include "src/cluster/version/lineages.h"
 #include "src/net/transport/notice.h"
 #include "src/raft/codec.h"
 #include "src/raft/conf_change/conf_change.h"
@@ -65,8 +64,8 @@ Status Witness::Listen() {
   options.self_urls = options_.self_urls;
   options.listen = options_.listen;
   options.formats = {version::kManyGroups.value, options_.highest_version.value};
-  transport::Gate* const gate = options_.highest_version >= version::kLineages ? this : nullptr;
-  auto transport = transport::CreateWithGate(env_, std::move(options), this, gate);
+  options.agreed_format = [] { return version::kOldestServed.value; };
+  auto transport = transport::CreateWithGate(env_, std::move(options), this, this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   voters_ = std::make_unique<Voters>(env_.executor, options_.replica, *wal_, *transport_,
@@ -82,8 +81,8 @@ Status Witness::Listen() {
 // ---- The other members ----
 
 void Witness::OnTimer() {
-  // Each greeting takes the leader one step towards admitting a new witness. But an older program
-  // logs each one, so the haste must end.
+  // Each greeting takes the leader one step towards admitting a new witness. The haste must end,
+  // because the leader may refuse it for good.
   const bool hasty = hasty_greetings_ > 0 && voters_->status().noted == raft::EntryId();
   if (hasty) hasty_greetings_ -= 1;
   const replica::Options& timing = options_.replica;
@@ -129,9 +128,10 @@ Status Witness::Judge(NodeId, const transport::Lineage& theirs) const {
 
 // A witness never leads, so it need not remember proposals. It takes the first settled identity.
 bool Witness::OnReceiving(const transport::Remote& from, uint8_t, const SharedBytes&) {
+  if (!from.lineage) return false;
   if (lineage().settled) return true;
-  if (from.lineage && from.lineage->settled) return lineage_.Adopt(*from.lineage).ok();
-  if (!from.lineage || membership::PredatesIdentity(*from.lineage)) lineage_.SetHistory(true);
+  if (from.lineage->settled) return lineage_.Adopt(*from.lineage).ok();
+  if (membership::PredatesIdentity(*from.lineage)) lineage_.SetHistory(true);
   return true;
 }
 

@@ -30,7 +30,7 @@ struct Options {
   std::vector<membership::Member> members;
   std::vector<env::Address> listen;
   std::vector<std::string> self_urls;
-  version::Version highest_version = version::kManyGroups;  // that this program speaks
+  version::Version highest_version = version::kSeventh;  // that this program speaks
   std::string log_folder;
   uint64_t segment_bytes = 1 << 20;
   // Each runs at most once, in a turn of its own, when the witness has stopped.

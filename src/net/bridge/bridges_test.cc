@@ -58,7 +58,6 @@ struct End final : env::StreamHandler {
 struct Faults {
   std::vector<env::Address> towards = {AddressOf(kTarget)};
   bool drops_sent = false, drops_received = false;  // from the first large packet on
-  bool refuses_echo = false;                        // as release 0.4.0 does
 };
 
 class FaultyStream final : public Wrapped {
@@ -70,7 +69,6 @@ class FaultyStream final : public Wrapped {
   size_t Write(std::span<const std::string_view> pieces) override {
     std::string bytes(pieces.front());
     stuck_ = stuck_ || (faults_.drops_sent && bytes.size() > kMtu);
-    if (faults_.refuses_echo && bytes.ends_with(kEchoTarget)) bytes.back() = '?';
     if (!stuck_) socket_->Send(bytes);
     return bytes.size();
   }
@@ -250,14 +248,6 @@ TEST_F(BridgesTest, ALongLinkIsNotTriedForEver) {
       env::milliseconds(100);
   EXPECT_FALSE(BecomesBridged(true, 30));
   EXPECT_TRUE(nodes_[kThird]->ends.empty());
-}
-
-TEST_F(BridgesTest, ATargetWithoutEchoIsJudgedByItsAnswers) {
-  faults().refuses_echo = true;
-  EXPECT_FALSE(BecomesBridged(true, 100));
-  EXPECT_EQ(DialAround().got, "hello");
-  world_.network().HealAll();
-  EXPECT_TRUE(BecomesBridged(false, 5));
 }
 
 TEST_F(BridgesTest, ABridgeLeadsToNoSecondOne) {

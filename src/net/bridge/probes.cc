@@ -13,16 +13,11 @@ constexpr int kMostStalls = 6;
 }  // namespace
 
 Probe::Probe(Target& target, const std::optional<env::Address>& third, int rounds)
-    : target_(target),
-      wants_echo_(rounds > 0),
-      all_bytes_(static_cast<size_t>(rounds) * kRoundBytes) {
+    : target_(target), all_bytes_(static_cast<size_t>(rounds) * kRoundBytes) {
   std::unique_ptr<env::Stream> stream = target.network.Connect(third.value_or(target.address));
   if (third)
     stream = std::make_unique<Dialled>(std::move(stream), target.kind, target.address.text);
-  if (wants_echo_ || !third) {
-    stream = std::make_unique<Dialled>(std::move(stream), target.kind,
-                                       std::string(wants_echo_ ? kEchoTarget : ""));
-  }
+  stream = std::make_unique<Dialled>(std::move(stream), target.kind, std::string(kEchoTarget));
   socket_ = std::make_unique<Socket>(std::move(stream));
   socket_->Start(this);
 }
@@ -34,7 +29,6 @@ void Probe::SendRound() {
 
 void Probe::OnConnected() {
   answered_ = true;
-  if (!wants_echo_) return;
   target_.echoes = true;
   SendRound();
 }
@@ -54,15 +48,11 @@ Trial::Trial(Target& target, std::optional<env::Address> third, int rounds)
 // An older process warns of a request for an echo that comes through a bridge.
 void Trial::BeginRoundThroughThird() {
   round_ticks_ = 0;
-  if (bridged_ != nullptr && bridged_->wants_echo()) return bridged_->SendRound();
-  bridged_ = std::make_unique<Probe>(target_, third_, target_.echoes ? 1 : 0);
+  if (bridged_ != nullptr) return bridged_->SendRound();
+  bridged_ = std::make_unique<Probe>(target_, third_, 1);
 }
 
-// Asked directly, it just closes the connection. The next dial then asks for no echo.
-void Trial::DialDirectly() {
-  const bool refused = direct_ != nullptr && direct_->wants_echo() && !direct_->answered();
-  direct_ = std::make_unique<Probe>(target_, std::nullopt, refused ? 0 : rounds_);
-}
+void Trial::DialDirectly() { direct_ = std::make_unique<Probe>(target_, std::nullopt, rounds_); }
 
 Trial::Verdict Trial::Tick() {
   // The third would warn of a TLS handshake that is broken off.
@@ -76,8 +66,6 @@ Trial::Verdict Trial::Tick() {
 
 Trial::Verdict Trial::TickBesideThird() {
   if (bridged_->ended() || ++round_ticks_ > kMostRoundTicks) {
-    // The target may have gone back to an older release.
-    if (bridged_->ended() && !bridged_->answered()) target_.echoes = false;
     third_.reset();
     bridged_.reset();
     direct_ticks_ = 0;
@@ -94,10 +82,7 @@ Trial::Verdict Trial::TickBesideThird() {
 }
 
 Trial::Verdict Trial::TickAlone() {
-  if (direct_->ended()) {
-    if (direct_->answered() || !direct_->wants_echo()) return Verdict::kNoAnswer;
-    DialDirectly();
-  }
+  if (direct_->ended()) return Verdict::kNoAnswer;
   if (direct_->answered())
     return direct_ticks_ < kTrialTicks ? Verdict::kOpen : Verdict::kDropsLargePackets;
   // The next third should get its turn soon.

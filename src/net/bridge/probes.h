@@ -16,17 +16,15 @@ struct Target {
   env::Network& network;
   PortKind kind;
   env::Address address;
-  bool echoes = false;  // as far as is known; release 0.4.0 does not
+  bool echoes = false;  // it has answered a probe before
 };
 
-// A connection that sends kRoundBytes and awaits their echo, for some rounds. With no rounds it only
-// awaits the answer to a request, which release 0.4.0 gives too.
+// A connection that sends kRoundBytes and awaits their echo, for some rounds.
 class Probe final : private env::StreamHandler {
  public:
   // It notes in `target` if that echoes.
   Probe(Target& target, const std::optional<env::Address>& third, int rounds);
 
-  bool wants_echo() const { return wants_echo_; }
   bool answered() const { return answered_; }
   bool done() const { return answered_ && received_ >= sent_; }
   bool ended() const { return ended_; }
@@ -40,7 +38,6 @@ class Probe final : private env::StreamHandler {
   void OnClosed(const Status& why) override;
 
   Target& target_;
-  const bool wants_echo_;
   const size_t all_bytes_;
   std::unique_ptr<Socket> socket_;
   size_t sent_ = 0, received_ = 0;

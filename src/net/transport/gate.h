@@ -21,7 +21,7 @@ struct Lineage {
   Term term = {};         // in which a leader last proposed the identity
   bool settled = false;   // the identity is final
   bool blank = false;     // the member has neither an identity nor a history
-  // Programs that know no identities have taken part, so a member may have entries without one.
+  // The cluster has data from before release 0.5.0, so a member may have entries without an identity.
   bool mixed = false;
   uint32_t format = 0;  // the highest format version that the member's logs may hold
 

@@ -163,6 +163,11 @@ Status Outgoing::CheckAnswer(const Answer& answer) const {
         StatusCode::kFailedPrecondition,
         "the other side is node " + log::Hex(answer.node.value) + ", not " + log::Hex(peer_.value));
   }
+  if (const uint32_t agreed = options_.agreed_format(); answer.highest_format < agreed) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "the other side's program does not speak version " + std::to_string(agreed) +
+                      " of the cluster's formats: start a newer program there");
+  }
   return gate_ != nullptr && answer.lineage ? gate_->Judge(peer_, *answer.lineage) : OkStatus();
 }
 

@@ -578,6 +578,13 @@ TEST_F(BadAcceptorTest, AnOlderProgramGetsNoNotices) {
   EXPECT_EQ(a_.transport->stats().at(0).frames_dropped, 0u);
 }
 
+TEST_F(BadAcceptorTest, TooOldForTheFormats) {
+  Answer answer = GoodAnswer();
+  answer.highest_format = 0;
+  DialInto(EncodeAnswer(answer));
+  EXPECT_TRUE(FailsWith("start a newer program there"));
+}
+
 TEST_F(BadAcceptorTest, Garbage) {
   DialInto("HTTP/1.1 400 Bad Request\r\n");
   EXPECT_TRUE(FailsWith("does not speak the peer protocol"));

@@ -142,17 +142,13 @@ bool HandshakeReader::DecodeHello(Hello* hello) const {
   hello->to = NodeId(r.U64());
   hello->channel = r.U8();
   hello->name = r.String().substr(0, kMaxNameBytes);
+  hello->formats.lowest = r.U32();
+  hello->formats.highest = r.U32();
   if (!r.ok()) return false;
-  // Older members do not send the following fields. They use the first format versions.
-  hello->formats = {};
   hello->urls.clear();
-  if (r.rest().size() >= 2 * sizeof(uint32_t)) {
-    hello->formats.lowest = r.U32();
-    hello->formats.highest = r.U32();
-    const uint64_t count = r.rest().empty() ? 0 : r.Varint();
-    for (uint64_t i = 0; i < count && r.ok(); ++i) hello->urls.emplace_back(r.String());
-    if (!r.ok()) hello->urls.clear();
-  }
+  const uint64_t count = r.Varint();
+  for (uint64_t i = 0; i < count && r.ok(); ++i) hello->urls.emplace_back(r.String());
+  if (!r.ok()) hello->urls.clear();
   hello->lineage = ReadLineageField(r);
   return true;
 }
@@ -166,7 +162,7 @@ bool HandshakeReader::DecodeAnswer(Answer* answer) const {
   answer->cluster = ClusterId(r.U64());
   answer->node = NodeId(r.U64());
   answer->reason = r.String().substr(0, kMaxReasonBytes);
-  answer->highest_format = r.rest().size() >= sizeof(uint32_t) ? r.U32() : kHighestUnnamedFormat;
+  answer->highest_format = r.rest().size() >= sizeof(uint32_t) ? r.U32() : 0;
   answer->lineage = ReadLineageField(r);
   return r.ok();
 }

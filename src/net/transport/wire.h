@@ -57,9 +57,6 @@ struct Hello {
   std::optional<Lineage> lineage = {};
 };
 
-// Programs whose answer names no format know none above this one.
-inline constexpr uint32_t kHighestUnnamedFormat = 4;
-
 struct Answer {
   VersionRange versions;
   Verdict verdict = Verdict::kAccepted;
@@ -67,7 +64,7 @@ struct Answer {
   ClusterId cluster;
   NodeId node;
   std::string reason;
-  uint32_t highest_format = kHighestUnnamedFormat;
+  uint32_t highest_format = 1;  // 0: the answer names none
   std::optional<Lineage> lineage = {};
 };
 

@@ -196,23 +196,6 @@ TEST(HandshakeTest, HelloAndAnswerComeBackByteByByte) {
   EXPECT_EQ(back.highest_format, 300u);
 }
 
-TEST(HandshakeTest, AnAnswerOfRelease03KnowsFormat4) {
-  constexpr size_t kPreludeBytes = 24;
-  Answer answer;
-  answer.highest_format = 9;
-  const std::string today = EncodeAnswer(answer);
-  const std::string body = today.substr(kPreludeBytes, today.size() - kPreludeBytes - 4);
-  std::string old = today.substr(0, 12);  // the magic and the versions
-  WireWriter(&old).U32(static_cast<uint32_t>(body.size()));
-  WireWriter(&old).U64(Checksum(body, Checksum(old)));
-  old += body;
-  std::string_view view = old;
-  HandshakeReader reader(HandshakeReader::Kind::kAnswer);
-  ASSERT_TRUE(*reader.Take(&view));
-  ASSERT_TRUE(reader.DecodeAnswer(&answer));
-  EXPECT_EQ(answer.highest_format, 4u);
-}
-
 TEST(HandshakeTest, EachFlippedBitIsNoticed) {
   const std::string good = EncodeHello(SomeHello());
   for (size_t bit = 0; bit < good.size() * 8; ++bit) {

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "src/base/text.h"
-#include "src/cluster/apply/settings_applier.h"
 #include "src/cluster/monitor/words.h"
 #include "src/program/config/setting_rules.h"
 
@@ -47,8 +46,6 @@ std::string DifferenceIn(const config::SettingRules& rules, const cairnpb::Repor
 
 void AddDifferences(const config::SettingRules& rules, const cairnpb::Report& report,
                     monitor::Risks* risks) {
-  // Older releases do not tell their flags.
-  if (report.format_version() < apply::kClusterSettings.value) return;
   std::vector<std::string> sentences;
   for (const config::FlagSpec* flag : rules.All()) {
     std::string sentence = DifferenceIn(rules, report, *flag);

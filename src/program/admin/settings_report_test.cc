@@ -19,7 +19,6 @@ class SettingsReportTest : public ::testing::Test {
  protected:
   SettingsReportTest() {
     table_.Add({kFlags});
-    report_.set_format_version(6);
     for (const char* name : {"a", "b"}) {
       cairnpb::Member& member = *report_.add_members();
       member.set_name(name);
@@ -62,11 +61,8 @@ TEST_F(SettingsReportTest, ASettingThatNoMemberUsesIsADifference) {
   EXPECT_EQ(Told(), "The setting wait is 2h, but flags make it 1h on a and 1h on b.");
 }
 
-TEST_F(SettingsReportTest, WitnessesSilentMembersAndOlderReleasesDoNotDiffer) {
+TEST_F(SettingsReportTest, WitnessesAndSilentMembersDoNotDiffer) {
   Give(0, "wait", "1h");
-  report_.set_format_version(5);
-  EXPECT_EQ(Told(), "");
-  report_.set_format_version(6);
   report_.mutable_members(1)->set_role(cairnpb::Member::WITNESS);
   report_.add_members()->set_name("down");
   EXPECT_EQ(Told(), "");

@@ -279,7 +279,6 @@ class SettingsService final : public frontend::Running {
         changed->push_back(name);
     }
     if (changed->empty()) return next;
-    if (Status s = first()->versions().Check(apply::kClusterSettings); !s.ok()) return s;
     if (claims) next.owner = parts_.host.identity();
     if (claims && next.owner == 0)
       return Status(StatusCode::kUnavailable, "the cluster has no identity yet; try again");

@@ -90,9 +90,13 @@ class Service final : public StoresService {
     return !call.cancelled() && executor_.Now() + env::seconds(1) < call.deadline;
   }
 
-  // The members of a new cluster need a moment to agree on their version.
-  env::Routine<> AwaitVersion(version::Version needed, const ChangeCall& call) {
-    while (MayWait(call) && !host_.group().versions().Allows(needed)) {
+  // A founder that comes late needs a moment before it can get a replica.
+  env::Routine<> AwaitLateFounders(const ChangeCall& call) {
+    const auto is_late = [this](const membership::Member& member) {
+      return host_.group().versions().IsPresumed(member.id) &&
+             (member.id == host_.self() || host_.Reaches(member.id));
+    };
+    while (MayWait(call) && std::ranges::any_of(host_.cluster().members, is_late)) {
       co_await env::Sleep(executor_, kReadinessPoll);
     }
   }
@@ -113,9 +117,7 @@ class Service final : public StoresService {
 
   Change CreateOfKind(std::string_view kind, const ChangeCall& call) {
     const StoreRequest& request = call.request;
-    const version::Version needed =
-        kind == placement::kEtcdKind ? version::kManyGroups : version::kObjects;
-    co_await AwaitVersion(needed, call);
+    co_await AwaitLateFounders(call);
     if (call.cancelled()) co_return DropUpload(call, ClientHasLeft());
     const Result<member::Where> where = WhereOf(request);
     if (!where.ok()) co_return DropUpload(call, where.status());
@@ -288,8 +290,6 @@ class Service final : public StoresService {
 
   Change Shard(const ChangeCall& call) {
     if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
-    co_await AwaitVersion(version::kResharding, call);
-    if (call.cancelled()) co_return ClientHasLeft();
     const RecordFuture change;
     host_.admin().MakeSharded(call.request.name(), call.deadline, change.Setter());
     const Result<StoreRecord> store = co_await change;

@@ -1,7 +1,7 @@
 cairn_library(cli SOURCES backup_command.cc backup_output.cc backup_sources.cc command_line.cc member_flags.cc
   offline_flags.cc old_stores.cc repository_command.cc restore_command.cc root_client.cc services.cc
   apply_command.cc settings_command.cc standalone_command.cc standby_command.cc
-  DEPS cairn_declare cairn_standby cairn_env_child cairn_data_node cairn_legacy_start
+  DEPS cairn_declare cairn_standby cairn_env_child cairn_data_node
     cairn_config cairn_grpc_client cairn_etcd_restore cairn_new_member cairn_offline cairn_services)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
 cairn_library(status_command SOURCES inquiry.cc raft_command.cc status_command.cc DEPS cairn_grpc_client cairn_monitor)

@@ -31,7 +31,6 @@
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/env/timer.h"
-#include "src/legacy/start/old_members.h"
 #include "src/net/tls/network.h"
 #include "src/program/admin/host_monitor.h"
 #include "src/program/cli/backup_sources.h"
@@ -51,6 +50,7 @@
 #include "src/program/offline/skipping.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
+#include "src/program/server/old_cluster.h"
 #include "src/program/server/server.h"
 #include "src/program/standby/switch.h"
 #include "src/program/witness/process.h"
@@ -89,8 +89,8 @@ Result<bool> ForceNewCluster(const config::Config& config) {
     return false;
   }
   // A refusal must come before any change. The plan itself looks for damage.
-  const Result<bool> old = CheckOldStores(real.env().files, folder, /*alone=*/false);
-  if (!old.ok()) return old.status();
+  const Status old = CheckOldStores(real.env().files, folder, /*alone=*/false);
+  if (!old.ok()) return old;
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
   plan->stores.commands = RecoverCommands();
@@ -180,7 +180,7 @@ class Life {
     failure_ = audit_log.status();
     failure_.ok() ? Begin() : log::Error("cannot open the audit log", {{"error", failure_}});
     if (failure_.ok()) loop().Run();
-    old_members_.reset();
+    old_cluster_.reset();
     belonging_.reset();
     first_start_.reset();
     probes_.reset();
@@ -249,6 +249,7 @@ class Life {
   // The work on the data directory that must be done before a member opens it.
   Status PrepareDirectory() {
     if (config_.witness) return OkStatus();
+    from_etcd_ = etcd::restore::NeedsConversion(real_.env().files, config_.data_dir);
     if (Status s = ConvertEtcdsData(config_); !s.ok()) return s;
     if (Status s = SwitchToPromotedStores(config_); !s.ok()) return s;
     if (config_.force_new_cluster) {
@@ -287,7 +288,7 @@ class Life {
     config_.joined = found.joined;
     if (!found.late && !found.joined) return StartServer();
     first_start_.reset();  // frees the peer ports
-    AfterOldMembers(found.joined ? found.joined->cluster : config_.cluster, /*has_data=*/false);
+    AfterOldCluster(found.joined ? found.joined->cluster : config_.cluster, &Life::StartServer);
   }
 
   // The directory may be empty only because its disk is not mounted yet.
@@ -300,24 +301,26 @@ class Life {
     });
   }
 
-  // The first start on the stores of an earlier release cannot be undone, so it is checked first.
+  // The first start on the data of an earlier release cannot be undone, so it is checked first.
   // A forced member was checked already, and has left the others.
   void CheckUpgrade() {
     env::FileSystem& files = real_.env().files;
     const auto found = datadir::ReadIdentity(files, config_.data_dir);
     if (!found.ok() || config_.witness || forced_) return GoOn();
-    const Result<bool> old = CheckOldStores(
+    const Status old = CheckOldStores(
         files, offline::RealFolder(config_.data_dir, config_.wal_dir, config_.memory_limit),
         found->identity.alone());
-    if (!old.ok()) return Fail(old.status());
-    *old ? AfterOldMembers(found->identity.cluster, /*has_data=*/true) : GoOn();
+    if (!old.ok()) return Fail(old);
+    if (!found->identity.complete || from_etcd_) return GoOn();
+    const Result<bool> doubtful = server::MayBeOfOldCluster(real_.env(), config_.data_dir);
+    if (!doubtful.ok()) return Fail(doubtful.status());
+    *doubtful ? AfterOldCluster(found->identity.cluster, &Life::GoOn) : GoOn();
   }
 
-  // A witness sends no snapshots.
-  void AfterOldMembers(ClusterId cluster, bool has_data) {
-    const auto next = has_data ? &Life::GoOn : &Life::StartServer;
+  // A witness has no data that this release changes, and refuses old members when it meets them.
+  void AfterOldCluster(ClusterId cluster, void (Life::*next)()) {
     if (config_.witness) return (this->*next)();
-    old_members_ = std::make_unique<legacy::OldMembers>(peers(), config_, cluster, has_data,
+    old_cluster_ = std::make_unique<server::OldCluster>(peers(), config_.listen_peer_urls, cluster,
                                                         [this, next](const Status& found) {
                                                           if (!found.ok()) return Fail(found);
                                                           if (!stopping_) (this->*next)();
@@ -395,7 +398,7 @@ class Life {
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
   std::unique_ptr<admin::HostMonitor> host_monitor_;
-  std::unique_ptr<legacy::OldMembers> old_members_;
+  std::unique_ptr<server::OldCluster> old_cluster_;
   std::optional<env::Routine<>> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
   std::unique_ptr<http::Server> probes_;  // answers health probes until the server starts
@@ -404,6 +407,7 @@ class Life {
   Status failure_;
   int status_ = 0;
   bool forced_ = false;  // --force-new-cluster has counted in this run
+  bool from_etcd_ = false;  // this run has converted the files of etcd
   bool stopping_ = false;
 };
 

@@ -56,21 +56,21 @@ Status CheckOldSet(const mvcc::FilesHome& home, bool only_copy) {
 
 }  // namespace
 
-Result<bool> CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
+Status CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
                             bool alone) {
   const auto head = wal::ReadIdentity(files, LogFolder(folder));
   // Release 0.3 marks the log first, and goes on with the old files if it has no room.
   const bool marked = head.ok() && *head && (*head)->prefix.version == wal::kUpgradedVersion;
   const auto old = FindOldStores(files, folder, marked);
-  if (!old.ok() && marked) return false;  // the start reports it
+  if (!old.ok() && marked) return OkStatus();  // the start reports it
   if (!old.ok()) return old.status();
-  if (old->empty()) return false;
+  if (old->empty()) return OkStatus();
   const auto lock = offline::LockFolder(files, folder);
   if (!lock.ok()) return lock.status();
   for (const auto& [group, home] : *old) {
     if (Status s = CheckOldSet(home, alone); !s.ok()) return s;
   }
-  return !marked;
+  return OkStatus();
 }
 
 }  // namespace cairn::cli

@@ -6,9 +6,9 @@
 
 namespace cairn::cli {
 
-// True: a release before 0.3 could still open it. An error, with what to do: its stores could not be
+// An error, with what to do: the member has stores of a release before 0.3, and they could not be
 // converted. `alone`: no other member could replace a damaged state. Changes no data.
-Result<bool> CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
+Status CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
                             bool alone);
 
 }  // namespace cairn::cli

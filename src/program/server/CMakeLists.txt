@@ -1,6 +1,6 @@
 # What a member learns from the others before it starts: who it is, whether it has run before, and what they run.
 cairn_library(first_start
-  SOURCES first_start.cc joining.cc vacancy.cc
+  SOURCES first_start.cc joining.cc old_cluster.cc vacancy.cc
   DEPS cairn_config cairn_membership cairn_transport)
 
 # The process: a member with its services.
@@ -10,5 +10,5 @@ cairn_library(server
     cairn_logging cairn_standby)
 
 cairn_test(server_test
-  SOURCES first_start_sim_test.cc joining_test.cc
+  SOURCES first_start_sim_test.cc joining_test.cc old_cluster_test.cc
   DEPS cairn_env_sim cairn_server cairn_proto)

@@ -430,9 +430,7 @@ void ServerImpl::OnPublished(const Result<std::string>& outcome) {
   log::Info("published local member to cluster", {{"name", host_->options().name},
                                                   {"member-id", host_->self()},
                                                   {"cluster-id", host_->options().cluster}});
-  const version::Version agreed = host_->group().versions().agreed();
-  log::Info("enabled capabilities for version",
-            {{"cluster-version", etcd::ClusterApiVersion(agreed)}});
+  log::Info("enabled capabilities for version", {{"cluster-version", etcd::kClusterApiVersion}});
   log::Write(config_.log.milestones(), "ready to serve client requests", {});
   TellMain([this] { ready_(); });
 }

@@ -127,7 +127,6 @@ class SiteService final : public frontend::Running {
   }
 
   Result<apply::SiteRecord> Next(const SiteOrder& order) const {
-    if (Status s = first()->versions().Check(apply::kSites); !s.ok()) return s;
     if (order.kind == SiteOrder::Kind::kHandOver && place_.empty()) {
       return Status(StatusCode::kFailedPrecondition,
                     "the cluster has no repository; set backup-repository first");

@@ -16,9 +16,6 @@
 namespace cairn::account {
 namespace {
 
-// auth::kOwnPassword.
-constexpr version::Version kOwnPasswordVersion = version::kSixth;
-
 // The calls about the user itself. It ends with the API.
 class OwnUser {
  public:
@@ -56,8 +53,7 @@ class OwnUser {
     } else if (users().FindUser(me.user)->no_password) {
       why = "you were added with --no-password, and cannot get one";
     }
-    return why != nullptr ? Status(StatusCode::kFailedPrecondition, why)
-                          : api_.group().versions().Check(kOwnPasswordVersion);
+    return why != nullptr ? Status(StatusCode::kFailedPrecondition, why) : OkStatus();
   }
 
   // A token or a certificate does not suffice: whoever finds one must not get the account for good.

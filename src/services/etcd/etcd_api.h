@@ -16,7 +16,6 @@
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/api_stats.h"
 #include "src/services/etcd/api/auth_service.h"
-#include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/declared_method.h"
 #include "src/services/etcd/api/calls/methods.h"
@@ -68,12 +67,11 @@ class EtcdApi {
         monitored_(std::move(monitored)),
         member_(parts_.self, parts_.cluster, parts_.replica),
         failures_(parts_.read_failed),
-        agreement_(parts_.executor, parts_.versions),
-        callers_(parts_.directory, parts_.lessor, agreement_, parts_.login, parts_.store_name),
+        callers_(parts_.directory, parts_.lessor, parts_.login, parts_.store_name),
         catch_up_(source()),
         freshness_(source(), catch_up_, limits_.serializable_max_staleness),
-        methods_(parts_.server, parts_.executor, member_, callers_, agreement_, catch_up_,
-                 freshness_, limits_.request_timeout, budgets_->held, parts_.expects_leader,
+        methods_(parts_.server, parts_.executor, member_, callers_, catch_up_, freshness_,
+                 limits_.request_timeout, budgets_->held, parts_.expects_leader,
                  frontend::Proposer(parts_.replica, parts_.elsewhere.propose)),
         quota_(quota_parts(), limits_.quota_backend_bytes),
         slices_(std::make_shared<frontend::SliceQueue>(parts_.executor)),
@@ -86,12 +84,12 @@ class EtcdApi {
             limits_),
         lease_(methods_, callers_, parts_.replica, parts_.store, parts_.lessor, parts_.keeper,
                parts_.applier, member_, quota_, slices_, limits_),
-        auth_(methods_, callers_, parts_.executor, parts_.store, parts_.directory, agreement_,
+        auth_(methods_, callers_, parts_.executor, parts_.store, parts_.directory, parts_.versions,
               parts_.login, member_, parts_.await_user_copies, parts_.cluster_is_open),
         cluster_(methods_, callers_, parts_.executor, parts_.replica, parts_.cluster, member_,
                  parts_.copies),
         maintenance_(methods_, callers_, parts_.replica, parts_.store, parts_.cluster,
-                     parts_.alarms, parts_.versions, member_, quota_, hashes_),
+                     parts_.alarms, member_, quota_, hashes_),
         backups_(methods_, callers_, parts_.executor, parts_.store, catch_up_, slices_,
                  limits_.reader_timeout, parts_.backup),
         watch_(methods_, callers_, parts_.executor, parts_.store, parts_.watch_hub, member_,
@@ -102,8 +100,8 @@ class EtcdApi {
         lock_(methods_, inner_calls(), claims_),
         election_(methods_, inner_calls(), claims_),
         health_(methods_, member_, parts_.alarms),
-        endpoints_(parts_.executor, parts_.replica, parts_.store, parts_.alarms, parts_.versions,
-                   member_, monitored_, limits_, stats_, std::bind_front(&EtcdApi::Metrics, this)) {
+        endpoints_(parts_.executor, parts_.replica, parts_.store, parts_.alarms, member_,
+                   monitored_, limits_, stats_, std::bind_front(&EtcdApi::Metrics, this)) {
     CHECK(std::ranges::equal(parts_.server.options().metadata, kMetadataNames),
           "the server does not give the metadata that the services read");
     parts_.directory.observers().Add(this, [this] { watch_.OnPermissionsChanged(); });
@@ -198,7 +196,6 @@ class EtcdApi {
   // ---- Shared by the services.
   const ThisMember member_;
   const ReadFailures failures_;
-  Agreement agreement_;
   const Callers callers_;
   frontend::CatchUp catch_up_;
   frontend::Freshness freshness_;

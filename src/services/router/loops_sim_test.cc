@@ -29,7 +29,6 @@ class HeldLoop : public ::testing::Test, public member::TrioBase {
     };
     for (size_t i = 0; i < kMembers; ++i) {
       Start(i, [this](member::MemberOptions& options, env::sim::Process& process) {
-        options.speaks.highest = version::kManyGroups;
         options.wal.segment_bytes = 2 << 20;
         options.loops = {&sources_.emplace_back(process), 4};
       });
@@ -42,9 +41,7 @@ class HeldLoop : public ::testing::Test, public member::TrioBase {
     });
   }
   void SetUp() override {
-    ASSERT_TRUE(Until([&] {
-      return members_[0] != nullptr && members_[0]->versions().Allows(version::kManyGroups);
-    }));
+    ASSERT_TRUE(Until([&] { return members_[0] != nullptr && members_[0]->versions().served(); }));
     member::Host& host = *processes_[0];
     host.executor().Post([&] {
       host.admin().Create({.name = "locks", .where = {.members = {host.self()}}},

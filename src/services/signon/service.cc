@@ -25,9 +25,6 @@
 namespace cairn::signon {
 namespace {
 
-// auth::kSignOn and auth::kEndSignOns.
-constexpr version::Version kSignOnVersion = version::kSixth;
-
 constexpr auto kSignOnFlags = std::to_array<config::FlagSpec>({
     {"oidc-file", config::FlagKind::kPath, "", config::FlagTopic::kOwn,
      "YAML file with the OpenID Connect providers whose users may sign on"},
@@ -153,7 +150,7 @@ class SignOnService final : public frontend::Running {
       member::StoreCopy* const group = FirstGroup();
       if (group == nullptr || group->replica().leader() != host_.self()) co_return OkStatus();
       const std::optional<uint64_t> due = auth::FirstEndOfSignOn(group->store());
-      if (!due || !group->versions().Allows(kSignOnVersion)) co_return OkStatus();
+      if (!due) co_return OkStatus();
       const int64_t reached = host_.UseClock().ReachedMs().value_or(0);
       if (std::cmp_less(reached, *due)) co_return OkStatus();
       const Result<std::string> ended =
@@ -169,9 +166,6 @@ class SignOnService final : public frontend::Running {
     member::StoreCopy* const group = FirstGroup();
     if (group == nullptr)
       return Status(StatusCode::kUnavailable, "this member does not serve; ask another");
-    if (!group->versions().Allows(kSignOnVersion))
-      return Status(StatusCode::kUnavailable,
-                    "sign-on needs format version 6; upgrade every member first");
     const std::optional<int64_t> reached = host_.UseClock().ReachedMs();
     if (!reached) {
       return Status(StatusCode::kUnavailable,

@@ -41,9 +41,7 @@ client::Listing::Cell ListCell(std::vector<std::string> items) {
 // As apply::KeysOpenFiles. Without an answer it says yes, so that an audit misses no right.
 bool AskIfKeysOpenFiles(UserCalls& calls) {
   const Result<bool> closed = IsClosed(calls);
-  if (!closed.ok() || !*closed) return true;
-  const Result<cairnpb::Report> report = calls.cluster().Ask(frontend::kReportCall);
-  return !report.ok() || report->format_version() < apply::kSeparateFileRights.value;
+  return !closed.ok() || !*closed;
 }
 
 }  // namespace

@@ -7,8 +7,8 @@ from ..plan import step
 from . import backups
 
 COMPACTIONS = (("periodic", "20s"), ("periodic", "8h"), ("revision", "1000"), ("periodic", "0"))
-# A restored cluster agrees on its format again.
-TOO_EARLY = "upgrade every member first|no identity yet"
+# A restored cluster gets a new identity.
+TOO_EARLY = "no identity yet"
 
 
 def change(admin, **values):

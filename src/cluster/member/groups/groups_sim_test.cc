@@ -51,14 +51,14 @@ class Groups : public ::testing::Test, public TrioBase, public GroupObserver {
   Groups() : TrioBase(1) {
     for (size_t i = 0; i < kMembers; ++i) Run(i);
     had_log_ = true;
-    EXPECT_TRUE(Until([&] { return members_[0]->versions().Allows(version::kManyGroups); }));
+    EXPECT_TRUE(Until([&] { return members_[0]->versions().served(); }));
   }
   ~Groups() override {
     EXPECT_EQ(restarts_, 0);
     End();
   }
 
-  void Run(size_t i, version::Version speaks = version::kManyGroups) {
+  void Run(size_t i, version::Version speaks = version::kOldestServed) {
     Start(i, [this, speaks](MemberOptions& o, env::sim::Process&) {
       o.speaks.highest = speaks;
       o.interpose = [this](transport::Sender& inner) {
@@ -197,9 +197,7 @@ class Upgrade : public Groups, public ::testing::WithParamInterface<version::Ran
   const version::Version new_ = GetParam().highest;
 };
 INSTANTIATE_TEST_SUITE_P(Versions, Upgrade,
-                         ::testing::Values(version::Range{version::kObjects, version::kSixth},
-                                           version::Range{version::kFifth, version::kSixth},
-                                           version::Range{version::kSixth, version::kSeventh},
+                         ::testing::Values(version::Range{version::kSixth, version::kSeventh},
                                            version::Range{version::kSeventh, version::kRehearsal}));
 
 TEST_P(Upgrade, AMemberThatWentBackTooLateHearsNothingOfItsStores) {

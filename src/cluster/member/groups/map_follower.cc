@@ -15,7 +15,7 @@
 namespace cairn::member {
 namespace {
 
-// A new cluster agrees on its formats only after each member has confirmed its catalog.
+// A member publishes its versions only after it has confirmed its catalog.
 constexpr env::Duration kLongestConfirmPause = env::milliseconds(100);
 
 }  // namespace
@@ -39,7 +39,7 @@ Status MapFollower::Load(const MemberLog& log) {
   }
   // A new member has none either. It gets no store before it has written one: see VersionKeeper.
   if (code == StatusCode::kDataLoss || code == StatusCode::kNotFound) {
-    catalog_.doubtful = options_.speaks.Contains(version::kManyGroups);
+    catalog_.doubtful = true;
     return OkStatus();
   }
   if (!read.ok()) return read.status();
@@ -52,11 +52,13 @@ Status MapFollower::Load(const MemberLog& log) {
 
 void MapFollower::Follow(GroupMember* first) {
   first_ = first;
-  confirmed_ = false;
+  confirmed_ = confirming_ = false;
   if (first_ == nullptr) return;
   first_->SetMapObserver([this] { write_.Request(); });
   write_.Request();
-  if (catalog_.doubtful) Confirm();
+  if (!catalog_.doubtful) return;
+  first_->replica_observers().Add(this, [this] { Confirm(); });
+  Confirm();
 }
 
 GroupMember* MapFollower::first() const {
@@ -69,17 +71,17 @@ uint64_t MapFollower::AppliedVersion() const {
 
 void MapFollower::Confirm() {
   if (first() == nullptr) return;  // it is opened again if it can be repaired
-  const auto again = [this] {
+  // A read that waits for an election would count as slow in the metrics.
+  if (confirmed_ || confirming_ || first_->replica().leader() == kNobody) return;
+  confirming_ = true;
+  const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
+  first_->ungated_replica().ReadIndex(deadline, [this](const Status& read) {
+    background::LogFailure("confirm the catalog of stores")(read);
+    confirming_ = false;
+    confirmed_ = read.ok();
+    if (confirmed_) return write_.Request();
     const auto pause = std::min(options_.replica.heartbeat_interval / 2, kLongestConfirmPause);
     first_->env().executor.Schedule(executor_.Now() + pause, [this] { Confirm(); });
-  };
-  // A read that waits for an election would count as slow in the metrics.
-  if (first_->replica().leader() == kNobody) return again();
-  const env::Time deadline = executor_.Now() + 10 * options_.replica.election_timeout;
-  first_->replica().ReadIndex(deadline, [this, again](const Status& read) {
-    background::LogFailure("confirm the catalog of stores")(read);
-    confirmed_ = read.ok();
-    confirmed_ ? write_.Request() : again();
   });
 }
 
@@ -174,10 +176,8 @@ void MapFollower::Refresh(env::Time deadline, Done done) {
 }
 
 void MapFollower::Propose(const placement::MapCommand& command, env::Time deadline, Changed done) {
-  const Status refusal = first() == nullptr ? replica::ServerStopped()
-                                            : first_->versions().Check(version::kManyGroups);
-  if (!refusal.ok()) {
-    return executor_.Post([done = std::move(done), refusal]() mutable { done(refusal); });
+  if (first() == nullptr) {
+    return executor_.Post([done = std::move(done)]() mutable { done(replica::ServerStopped()); });
   }
   std::string bytes;
   command::Encode(command::Kind::kStoreMap, placement::EncodeMapCommand(command), &bytes);

@@ -79,7 +79,8 @@ class MapFollower {
   GroupMember* first_ = nullptr;
   Catalog catalog_;         // as the disk holds it
   bool confirmed_ = false;  // the first group's map is newer than any that the catalog has lost
-  bool writing_ = false;    // or waiting to try again
+  bool confirming_ = false;
+  bool writing_ = false;  // or waiting to try again
   std::vector<std::pair<GroupId, env::Task>> ended_rejoins_;
   std::list<Waiter> waiters_;
   env::TurnTask write_;

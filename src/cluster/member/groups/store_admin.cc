@@ -103,13 +103,9 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
     return TooManyStores();
   }
   GroupMember& group = *map_.first();
-  if (store.kind != placement::kEtcdKind && IsForNamedStores(store.kind)) {
-    if (Status s = group.versions().Check(version::kObjects); !s.ok()) return s;
-  }
   for (const NodeId id : store.where.members) {
     // Its copy would ask to rejoin, and a new group may have no majority without it.
-    if (group.versions().Allows(version::kManyGroups) && group.cluster().Find(id) &&
-        !group.versions().Of(id)) {
+    if (group.cluster().Find(id) && !group.versions().HasPublished(id)) {
       return Status(
           StatusCode::kUnavailable,
           "member " + log::Hex(id.value) + " has not finished joining the cluster; try again");
@@ -158,17 +154,14 @@ void StoreAdmin::SetQuota(std::string name, int64_t bytes, env::Time deadline, D
 }
 
 void StoreAdmin::SetBalanced(std::string name, bool on, env::Time deadline, Done done) {
-  Change(std::move(name), deadline, std::move(done),
-         [this, on](const StoreRecord& store) -> Result<MapCommand> {
-           if (Status s = map_.first()->versions().Check(version::kObjects); !s.ok()) return s;
-           return MapCommand(placement::SetBalanced{store.group, on});
-         });
+  Change(std::move(name), deadline, std::move(done), [on](const StoreRecord& store) {
+    return MapCommand(placement::SetBalanced{store.group, on});
+  });
 }
 
 void StoreAdmin::MakeSharded(std::string name, env::Time deadline, Done done) {
   Change(std::move(name), deadline, std::move(done),
          [this](const StoreRecord& store) -> Result<MapCommand> {
-           if (Status s = map_.first()->versions().Check(version::kResharding); !s.ok()) return s;
            if (map_.map().all().size() >= kMaxStores) return TooManyStores();
            return MapCommand(placement::MakeSharded{store.group});
          });
@@ -191,7 +184,7 @@ void StoreAdmin::Submit(env::Time deadline, Done done, MakeCommand make) {
 }
 
 // The store may become a shard before the command is applied. The reply then has the shard's name,
-// and the change is repeated for the new root. Before kNamedChanges, the shard is changed as well.
+// and the change is repeated for the new root.
 void StoreAdmin::Change(std::string name, env::Time deadline, Done done, MakeChange make) {
   const auto shared = std::make_shared<MakeChange>(std::move(make));
   Done applied = [this, name, deadline, shared,
@@ -209,8 +202,7 @@ void StoreAdmin::Change(std::string name, env::Time deadline, Done done, MakeCha
         if (store == nullptr)
           return Status(StatusCode::kNotFound, "there is no store " + Quoted(name));
         Result<MapCommand> command = (*shared)(*store);
-        if (command.ok() && map_.first()->versions().Allows(placement::kNamedChanges))
-          RequireName(name, *command);
+        if (command.ok()) RequireName(name, *command);
         return command;
       });
 }

@@ -4,7 +4,6 @@
 // deadline, and never inside the call. After Ok, HostView::stores() shows the change. The messages of
 // errors are meant for users. Besides those of Replica::Propose there are:
 //
-//   FailedPrecondition  the cluster has not agreed on version::kManyGroups yet
 //   InvalidArgument     a bad name, kind or member
 //   AlreadyExists, NotFound, ResourceExhausted (too many stores)
 #pragma once

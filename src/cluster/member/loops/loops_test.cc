@@ -129,10 +129,7 @@ class FourLoops : public ::testing::Test, public TrioBase {
  protected:
   FourLoops() : TrioBase(1) {
     for (size_t i = 0; i < kMembers; ++i) {
-      Start(i, [](MemberOptions& o, env::sim::Process&) {
-        o.loops.count = 4;
-        o.speaks.highest = version::kManyGroups;
-      });
+      Start(i, [](MemberOptions& o, env::sim::Process&) { o.loops.count = 4; });
     }
     world_.RunFor(seconds(10));
   }

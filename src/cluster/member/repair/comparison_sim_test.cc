@@ -28,7 +28,6 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
         i,
         [this, i](MemberOptions& o, env::sim::Process& process) {
           o.had_log = lives_[i]++ > 0;
-          o.speaks.highest = highest_version_;
           o.restart = [&process] { process.Crash(CrashKind::kProcess); };
           o.replica.heartbeat_interval = milliseconds(50);
           o.replica.election_timeout = milliseconds(500);
@@ -38,7 +37,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
                           .first_after = seconds(1),
                           .ask_every = milliseconds(300),
                           .round_timeout = seconds(20),
-                          .part_versions = 3};
+                          .part_versions = part_versions_};
         },
         [this, i] { died_[i] = true; });
     world_.RunFor(milliseconds(1));
@@ -117,7 +116,7 @@ class ComparisonTest : public ::testing::Test, public TrioBase {
     ASSERT_EQ(Read(i, "k3"), to);
   }
 
-  version::Version highest_version_ = version::kFirst;
+  uint64_t part_versions_ = leader::ComparisonOptions().part_versions;
   std::array<int, kMembers> lives_{};
   std::array<bool, kMembers> died_{};
 };
@@ -143,9 +142,8 @@ TEST_F(ComparisonTest, AMemberThatDiffersFromTheMajorityFetchesANewState) {
 
 // "k3" is the 14th of 20 keys.
 TEST_F(ComparisonTest, ALargeStateIsComparedInPartsAndADifferenceInALateOneIsFound) {
-  highest_version_ = leader::kComparedParts;
+  part_versions_ = 3;
   ASSERT_NO_FATAL_FAILURE(Begin());
-  ASSERT_TRUE(Until([this] { return members_[0]->versions().Allows(leader::kComparedParts); }));
   const uint64_t before = members_[0]->comparison_stats().hashes;
   world_.RunFor(seconds(15));
   EXPECT_GE(members_[0]->comparison_stats().hashes, before + 7);

@@ -1,6 +1,6 @@
 # The services that clients call.
 cairn_library(etcd_api
-  SOURCES auth_service.cc cluster_service.cc leader_loss.cc lease_service.cc this_member.cc calls/agreement.cc
+  SOURCES auth_service.cc cluster_service.cc leader_loss.cc lease_service.cc this_member.cc
     calls/callers.cc calls/fence.cc calls/held_request.cc calls/methods.cc calls/propose.cc calls/request_id.cc
     calls/sliced_answer.cc calls/stream_caller.cc health/endpoints.cc health/health_service.cc health/metrics.cc
     kv/delete_limit.cc kv/kv_service.cc kv/range_job.cc kv/validate.cc locks/claim_queues.cc locks/election_service.cc

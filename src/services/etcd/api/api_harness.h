@@ -207,8 +207,7 @@ struct ServerLife {
     directory = std::make_unique<auth::Directory>(*store);
     lessor = std::make_unique<lease::Lessor>(*store);
     ASSERT_TRUE(lessor->Load().ok());
-    versions = std::make_unique<version::Versions>(
-        *store, version::Range{version::kFirst, version::kObjects});
+    versions = std::make_unique<version::Versions>(*store, version::Range());
     login = std::move(auth::Login::Make(process.env(), *directory, {.bcrypt_cost = 4})).value();
     machine = std::make_unique<Machine>(*store, *cluster, *alarms, *directory, *lessor, *versions);
     applier = std::make_unique<apply::Applier>(*store, *cluster, *machine, kSelf);
@@ -254,7 +253,7 @@ struct ServerLife {
         },
         ApiOptions{.limits = limits},
         Monitored{
-            .speaks = {version::kFirst, version::kGuardedCommands},
+            .speaks = {version::kFirst, version::Version(2)},
             .wal = [] { return wal::Stats{.bytes_written = 12345}; },
             .syncs = [this] { return syncs; },
             .peers = [] { return std::vector<transport::PeerStats>{StatsOfOther()}; },
@@ -309,10 +308,6 @@ class ApiHarness : public http::UnaryReceiver {
       change(txn);
       txn.Commit();
     });
-  }
-  // All members of the cluster support this program's formats.
-  void AgreeOnFormats(version::Version version = version::kGuardedCommands) {
-    Apply([&](mvcc::WriteTxn& txn) { server_->versions->Agree(txn, version); });
   }
   EtcdApi& api() { return *server_->api; }
   apply::Applier& applier() { return *server_->applier; }

@@ -32,14 +32,15 @@ Status OwnUsersNeedTheClusters() {
 
 AuthService::AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
                          const mvcc::Store& store, const auth::Directory& directory,
-                         Agreement& agreement, auth::Login& login, const ThisMember& member,
-                         AwaitUserCopies await_copies, std::function<bool()> cluster_is_open)
+                         const version::Versions& versions, auth::Login& login,
+                         const ThisMember& member, AwaitUserCopies await_copies,
+                         std::function<bool()> cluster_is_open)
     : methods_(methods),
       callers_(callers),
       executor_(executor),
       store_(store),
       directory_(directory),
-      agreement_(agreement),
+      versions_(versions),
       login_(login),
       member_(member),
       await_copies_(std::move(await_copies)),
@@ -154,7 +155,6 @@ void AuthService::GetClosed(const http::CallInfo& info, std::string_view message
                             http::UnaryCall call) {
   const auto answer = [this](const CallerPtr& caller, const auto&, http::UnaryCall& held) {
     if (Status s = callers_.MayAdminister(caller); !s.ok()) return held.Fail(s);
-    if (Status s = agreement_.Check(version::kClosedClusters); !s.ok()) return held.Fail(s);
     held.Reply(std::string(directory_.closed() ? auth::kClosedMessage : ""));
   };
   Read<etcdserverpb::AuthStatusRequest>(info, message, std::move(call), answer);
@@ -162,27 +162,20 @@ void AuthService::GetClosed(const http::CallInfo& info, std::string_view message
 
 void AuthService::SetClosed(const http::CallInfo& info, std::string_view message,
                             http::UnaryCall call) {
-  if (Status s = agreement_.Check(version::kClosedClusters); !s.ok()) return call.Fail(s);
   ChangeAsAsked<command::Kind::kSetClosed>(info, message, std::move(call));
 }
 
 // ---- Changes of users and roles
 
 void AuthService::ProposeChange(Change change, http::UnaryCall call) {
+  if (change.kind != command::Kind::kAuthEnable || !await_copies_) return ProposeNow(change, call);
+  // A member that is behind may not know the agreed version.
   const env::Time deadline = change.deadline;
-  agreement_.Await(
-      deadline, [this, change = std::move(change), call](const Status& reached) mutable {
-        if (call.cancelled()) return;
-        if (!reached.ok()) return call.Fail(reached);
-        if (change.kind != command::Kind::kAuthEnable || !await_copies_)
-          return ProposeNow(change, call);
-        // A member that is behind may not know the agreed version.
-        methods_.CatchUp(change.deadline, [this, change, call](const Status& fresh) mutable {
-          if (!fresh.ok()) return call.Fail(ToEtcdError(fresh));
-          if (agreement_.Check(kEnableCloses).ok()) change.message += auth::kAndClose;
-          ProposeNow(change, call);
-        });
-      });
+  methods_.CatchUp(deadline, [this, change = std::move(change), call](const Status& fresh) mutable {
+    if (!fresh.ok()) return call.Fail(ToEtcdError(fresh));
+    if (versions_.Allows(kEnableCloses)) change.message += auth::kAndClose;
+    ProposeNow(change, call);
+  });
 }
 
 void AuthService::ProposeNow(const Change& change, const http::UnaryCall& call) {

@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
+#include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/methods.h"
 #include "src/services/etcd/api/this_member.h"
@@ -34,9 +34,9 @@ class AuthService {
   // Registers the methods with the server. This object must outlive their use by the server and the
   // replica.
   AuthService(Methods& methods, const Callers& callers, env::Executor& executor,
-              const mvcc::Store& store, const auth::Directory& directory, Agreement& agreement,
-              auth::Login& login, const ThisMember& member, AwaitUserCopies await_copies,
-              std::function<bool()> cluster_is_open);
+              const mvcc::Store& store, const auth::Directory& directory,
+              const version::Versions& versions, auth::Login& login, const ThisMember& member,
+              AwaitUserCopies await_copies, std::function<bool()> cluster_is_open);
   AuthService(const AuthService&) = delete;
   AuthService& operator=(const AuthService&) = delete;
 
@@ -87,7 +87,7 @@ class AuthService {
   env::Executor& executor_;
   const mvcc::Store& store_;
   const auth::Directory& directory_;
-  Agreement& agreement_;
+  const version::Versions& versions_;
   auth::Login& login_;
   const ThisMember& member_;
   const AwaitUserCopies await_copies_;           // only the default store has it

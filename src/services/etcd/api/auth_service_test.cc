@@ -47,7 +47,7 @@ std::vector<WatchResponse> ResponsesOf(const ApiHarness::Stream& stream) {
 
 class AuthServiceTest : public ::testing::Test {
  protected:
-  explicit AuthServiceTest(const Limits& limits = {}) : h_(limits) { h_.AgreeOnFormats(); }
+  explicit AuthServiceTest(const Limits& limits = {}) : h_(limits) {}
 
   template <class Response, class Request>
   Result<Response> Call(const std::string& method, const Request& request,
@@ -149,22 +149,6 @@ TEST_F(AuthServiceTest, TellsAnybodyThatItIsOn) {
 TEST_F(AuthServiceTest, NeedsRootToBeSwitchedOn) {
   EXPECT_THAT(Call<AuthEnableResponse>("Auth/AuthEnable", AuthEnableRequest()).status().message(),
               HasSubstr("root user does not exist"));
-}
-
-TEST(AuthServiceVersions, ChangesWaitAWhileUntilAllMembersKnowThem) {
-  ApiHarness h;  // has not agreed on the formats
-  AuthRoleAddRequest role;
-  role.set_name("a");
-  const std::string path = "/etcdserverpb.Auth/RoleAdd";
-  EXPECT_EQ(h.CallBytes(path, role.SerializeAsString()).status().code(),
-            StatusCode::kFailedPrecondition);
-  const uint64_t call = h.Begin(path, role.SerializeAsString());
-  h.world().RunFor(env::seconds(1));
-  EXPECT_EQ(h.Answer(call), nullptr);
-  h.AgreeOnFormats();
-  h.world().RunFor(env::seconds(1));
-  ASSERT_NE(h.Answer(call), nullptr);
-  EXPECT_TRUE(h.Answer(call)->ok()) << h.Answer(call)->status();
 }
 
 TEST_F(AuthServiceTest, UsersDoWhatTheirRolesAllow) {
@@ -479,7 +463,6 @@ class FollowerTest : public AuthServiceTest {
  protected:
   // Adds root and switches authentication on.
   void Follow(ApiHarness& h) {
-    h.AgreeOnFormats();
     h.Apply([&](mvcc::WriteTxn& txn) {
       auth::Directory& directory = h.directory();
       ASSERT_TRUE(directory.AddUser(txn, "root", "hash", false).ok());

@@ -418,7 +418,7 @@ TEST(MaintenanceService, ThereIsNoVersionToDowngradeTo) {
   const auto cancelled =
       h.Call<etcdserverpb::DowngradeResponse>("/etcdserverpb.Maintenance/Downgrade", cancel);
   ASSERT_TRUE(cancelled.ok()) << cancelled.status();
-  EXPECT_EQ(cancelled->version(), "3.5") << "the version of a cluster that has just begun";
+  EXPECT_EQ(cancelled->version(), "3.6");
 }
 
 TEST(Services, UnknownMethodsAreUnimplemented) {
@@ -628,7 +628,7 @@ TEST(Endpoints, Version) {
   ApiHarness h;
   EXPECT_THAT(
       h.Http("/version"),
-      HasSubstr("\r\n\r\n{\"etcdserver\":\"3.6.9\",\"etcdcluster\":\"3.5.0\",\"storage\":\"3.5.0\","
+      HasSubstr("\r\n\r\n{\"etcdserver\":\"3.6.9\",\"etcdcluster\":\"3.6.0\",\"storage\":\"3.6.0\","
                 "\"cairn\":\"" CAIRN_VERSION "\"}"));
 }
 
@@ -652,7 +652,7 @@ TEST(Endpoints, Metrics) {
            "etcd_server_is_leader 1\n",
            "etcd_server_id{server_id=\"11\"} 1\n",
            "etcd_server_version{server_version=\"3.6.9\"} 1\n",
-           "etcd_cluster_version{cluster_version=\"3.5\"} 1\n",
+           "etcd_cluster_version{cluster_version=\"3.6\"} 1\n",
            "# TYPE etcd_server_proposals_committed_total gauge\n",
            "etcd_server_proposals_committed_total 99\n",
            "etcd_mvcc_put_total 1\n",

@@ -126,7 +126,7 @@ class ApplyHarness {
   std::unique_ptr<alarm::Alarms> alarms_;
   std::unique_ptr<auth::Directory> directory_;
   std::unique_ptr<lease::Lessor> lessor_;
-  version::Range speaks_;
+  version::Range speaks_{version::kFirst, version::kFirst};
   std::unique_ptr<version::Versions> versions_;
   std::unique_ptr<Machine> machine_;
   std::unique_ptr<apply::Applier> applier_;

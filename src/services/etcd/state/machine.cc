@@ -20,7 +20,7 @@ namespace cairn::etcd {
 Machine::Machine(mvcc::Store& store, membership::Cluster& cluster, alarm::Alarms& alarms,
                  auth::Directory& directory, lease::Lessor& lessor, version::Versions& versions,
                  GroupId group, std::function<void()> map_changed)
-    : store_(store), versions_(versions) {
+    : store_(store) {
   std::unique_ptr<apply::CommandApplier> chain = std::make_unique<apply::UnknownApplier>();
   chain = std::make_unique<AuthApplier>(directory, std::move(chain));
   if (group == kFirstGroup) {
@@ -69,7 +69,7 @@ void Machine::Expect(command::Kind kind, std::string_view body) {
 }
 
 bool Machine::MayBatch(command::Kind kind, std::string_view body) const {
-  return versions_.Allows(version::kBatchedWrites) && HasOnlySingleKeys(kind, body);
+  return HasOnlySingleKeys(kind, body);
 }
 
 }  // namespace cairn::etcd

@@ -54,7 +54,6 @@ class Machine : public apply::KindApplier {
 
  private:
   mvcc::Store& store_;
-  const version::Versions& versions_;
   std::unique_ptr<LateTxn> late_;
   Past* past_ = nullptr;  // see KvApplier
   LogIndex last_command_;

@@ -61,13 +61,11 @@ Result<Conditions> Callers::ConditionsOf(const http::CallInfo& info, command::Ki
   if (const std::string& text = info.metadata[kFence]; !text.empty()) [[unlikely]] {
     Result<Fence> fence = ParseFence(text);
     if (!fence.ok()) return fence.status();
-    if (Status s = agreement_.Check(); !s.ok()) return s;
     conditions.fence = *std::move(fence);
   }
   if (!info.metadata[kRequestId].empty()) [[unlikely]] {
     Result<RequestId> request = RequestIdOf(info, kind, message);
     if (!request.ok()) return request.status();
-    if (Status s = agreement_.Check(version::kObjects); !s.ok()) return s;
     conditions.request = *std::move(request);
   }
   return conditions;

@@ -13,7 +13,6 @@
 
 #include "src/base/status.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/fence.h"
 #include "src/services/etcd/api/calls/request_id.h"
 #include "src/services/etcd/api/calls/resumed.h"
@@ -53,11 +52,10 @@ class Callers {
  public:
   // All stores trust the same authorities. So in a named `store`, the certificate of a user has the
   // common name USER@STORE; any other names a user of the cluster. The references must outlive this object.
-  Callers(const auth::Directory& directory, const lease::Lessor& lessor, const Agreement& agreement,
-          auth::Login& login, const std::string& store)
+  Callers(const auth::Directory& directory, const lease::Lessor& lessor, auth::Login& login,
+          const std::string& store)
       : directory_(directory),
         lessor_(lessor),
-        agreement_(agreement),
         login_(login),
         suffix_(store.empty() ? "" : "@" + store) {}
   Callers(const Callers&) = delete;
@@ -112,7 +110,6 @@ class Callers {
 
   const auth::Directory& directory_;
   const lease::Lessor& lessor_;
-  const Agreement& agreement_;
   auth::Login& login_;
   const std::string suffix_;  // of common names
   // The last caller that was known by its certificate. Most clients of a member share one.

@@ -73,18 +73,15 @@ void Methods::Hold(Needs needs, AwaitsLeader awaits_leader, const http::CallInfo
   auto held =
       std::make_unique<HeldCall>(HeldCall{std::move(origin), std::string(info.path), info.deadline,
                                           std::move(request), std::move(handler), std::move(call)});
-  freshness_.Await(
-      timeout.deadline, /*serializable=*/!must_ask,
-      [this, needs, must_ask, until = timeout.deadline, refusal = std::move(timeout.refusal),
-       held = std::move(held)](const Status& status) mutable {
-        // Other calls go on without a leader, by what this member knows.
-        if (!status.ok() && (must_ask || !catch_up_.done())) {
-          return held->call.Fail(refusal.ok() ? ToEtcdError(status) : refusal);
-        }
-        if (!FenceMustWait(needs, held->origin.InfoFor({}))) return held->Run();
-        // If that takes too long, a write is refused. Reads ignore the fence.
-        agreement_.Await(until, [held = std::move(held)](const Status&) { held->Run(); });
-      });
+  freshness_.Await(timeout.deadline, /*serializable=*/!must_ask,
+                   [this, must_ask, refusal = std::move(timeout.refusal),
+                    held = std::move(held)](const Status& status) mutable {
+                     // Other calls go on without a leader, by what this member knows.
+                     if (!status.ok() && (must_ask || !catch_up_.done())) {
+                       return held->call.Fail(refusal.ok() ? ToEtcdError(status) : refusal);
+                     }
+                     held->Run();
+                   });
 }
 
 }  // namespace cairn::etcd

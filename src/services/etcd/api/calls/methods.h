@@ -5,8 +5,6 @@
 // behind. It may then not know the caller's user or token, or not even that authentication is on. So
 // calls wait until this member has caught up, if it has just started or cannot tell who calls. Without
 // a leader to ask, what it knows decides, unless the call needs a leader anyway (AwaitsLeader).
-//
-// Calls with a fence also wait until all members know fences (agreement.h).
 #pragma once
 
 #include <cstdint>
@@ -19,7 +17,6 @@
 #include "src/base/status.h"
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
-#include "src/services/etcd/api/calls/agreement.h"
 #include "src/services/etcd/api/calls/callers.h"
 #include "src/services/etcd/api/calls/held_request.h"
 #include "src/services/etcd/api/this_member.h"
@@ -51,15 +48,13 @@ class Methods {
   // `request_timeout`: for clients that set no shorter one. The references must outlive this
   // object.
   Methods(http::Routes& server, const env::Executor& executor, const ThisMember& member,
-          const Callers& callers, Agreement& agreement, const frontend::CatchUp& catch_up,
-          frontend::Freshness& freshness, env::Duration request_timeout,
-          std::shared_ptr<IndexBudget> budget, std::function<bool()> expects_leader,
-          frontend::Proposer proposer)
+          const Callers& callers, const frontend::CatchUp& catch_up, frontend::Freshness& freshness,
+          env::Duration request_timeout, std::shared_ptr<IndexBudget> budget,
+          std::function<bool()> expects_leader, frontend::Proposer proposer)
       : server_(server),
         executor_(executor),
         member_(member),
         callers_(callers),
-        agreement_(agreement),
         catch_up_(catch_up),
         freshness_(freshness),
         request_timeout_(request_timeout),
@@ -158,10 +153,9 @@ class Methods {
 
  private:
   Status Check(Needs needs, const http::CallInfo& info) const;
-  // Whether it does not matter who calls, and no fence must wait. Usually true, so it must be cheap.
+  // Whether it does not matter who calls. Usually true, so it must be cheap.
   bool RunsAtOnce(Needs needs, const http::CallInfo& info) const {
-    return (catch_up_.done() && !callers_.enabled() && !HasLoggedIn(info) &&
-            !FenceMustWait(needs, info)) ||
+    return (catch_up_.done() && !callers_.enabled() && !HasLoggedIn(info)) ||
            needs == Needs::kNothing || needs == Needs::kLogin;
   }
   // Then authentication may be on, and this member not know it yet. A header with another scheme
@@ -170,16 +164,11 @@ class Methods {
     const std::string_view token = TokenOf(info);
     return !token.empty() && token.find(' ') == token.npos;
   }
-  // A request id waits as a fence does. Ranges ignore both.
-  bool FenceMustWait(Needs needs, const http::CallInfo& info) const {
-    return !(info.metadata[kFence].empty() && info.metadata[kRequestId].empty()) &&
-           needs != Needs::kWorking && !agreement_.reached();
-  }
   // Finds out who calls, and adds that to `info`. Returns false if this is not known, or not known
   // yet.
   bool Identify(http::CallInfo* info) const;
   struct HeldCall;
-  // Runs the handler when this member has caught up, and all members know the call's fence.
+  // Runs the handler when this member has caught up.
   void Hold(Needs needs, AwaitsLeader awaits_leader, const http::CallInfo& info,
             std::string_view message, http::UnaryCall call, http::UnaryHandler handler) const;
 
@@ -187,7 +176,6 @@ class Methods {
   const env::Executor& executor_;
   const ThisMember& member_;
   const Callers& callers_;
-  Agreement& agreement_;
   const frontend::CatchUp& catch_up_;
   frontend::Freshness& freshness_;
   const env::Duration request_timeout_;

@@ -32,10 +32,7 @@ class RequestIds : public ::testing::Test {
   ApiHarness h_;
 };
 
-TEST_F(RequestIds, AnIdHasSixteenBytesAndNeedsMembersThatKnowIt) {
-  h_.AgreeOnFormats();
-  EXPECT_EQ(Put(kId).code(), StatusCode::kFailedPrecondition);
-  h_.AgreeOnFormats(version::kObjects);
+TEST_F(RequestIds, AnIdHasSixteenBytes) {
   for (const std::string& bad : {kId + "0", kId.substr(1), kId.substr(1) + "g"}) {
     EXPECT_THAT(Put(bad).message(), HasSubstr("32 hexadecimal digits"));
   }
@@ -44,7 +41,6 @@ TEST_F(RequestIds, AnIdHasSixteenBytesAndNeedsMembersThatKnowIt) {
 }
 
 TEST_F(RequestIds, ARepeatedGrantGetsTheLeaseThatWasDrawnFirst) {
-  h_.AgreeOnFormats(version::kObjects);
   const etcdserverpb::LeaseGrantRequest grant;
   const std::string first = *Call("Lease/LeaseGrant", grant, kId);
   EXPECT_EQ(*Call("Lease/LeaseGrant", grant, kId), first);
@@ -52,7 +48,6 @@ TEST_F(RequestIds, ARepeatedGrantGetsTheLeaseThatWasDrawnFirst) {
 }
 
 TEST_F(RequestIds, ALongAnswerIsReadAgainUntilItIsCompacted) {
-  h_.AgreeOnFormats(version::kObjects);
   ASSERT_TRUE(Put("").ok());
   etcdserverpb::DeleteRangeRequest erase;
   erase.set_key("a");
@@ -67,7 +62,6 @@ TEST_F(RequestIds, ALongAnswerIsReadAgainUntilItIsCompacted) {
 }
 
 TEST_F(RequestIds, OnlyALeaderEndsThemAndOnlyAfterTenMinutes) {
-  h_.AgreeOnFormats(version::kObjects);
   const std::string later(32, 'f');
   ASSERT_TRUE(Put(kId).ok());
   h_.replica().node.role = raft::Role::kFollower;

@@ -36,8 +36,8 @@ void ReplyMetrics(std::string page, http::HttpCall& call) {
   call.Reply(200, "text/plain; version=0.0.4; charset=utf-8", std::move(page));
 }
 
-void ReplyVersion(version::Version agreed, http::HttpCall& call) {
-  const std::string cluster(ClusterApiVersion(agreed));
+void ReplyVersion(http::HttpCall& call) {
+  const std::string cluster(kClusterApiVersion);
   JsonObject json;
   json.Text("etcdserver", kServerVersion).Text("etcdcluster", cluster).Text("storage", cluster);
   call.Reply(200, kJson, json.Text("cairn", kProgramVersion).End());
@@ -75,14 +75,13 @@ struct Endpoints::Run {
 };
 
 Endpoints::Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-                     const alarm::Alarms& alarms, const version::Versions& versions,
-                     const ThisMember& member, const Monitored& monitored, const Limits& limits,
-                     ApiStats& stats, MakeMetrics metrics)
+                     const alarm::Alarms& alarms, const ThisMember& member,
+                     const Monitored& monitored, const Limits& limits, ApiStats& stats,
+                     MakeMetrics metrics)
     : executor_(executor),
       replica_(replica),
       store_(store),
       alarms_(alarms),
-      versions_(versions),
       member_(member),
       monitored_(monitored),
       request_timeout_(limits.request_timeout),
@@ -94,7 +93,7 @@ void Endpoints::Serve(http::Routes& server, std::string_view front_page) {
     if (IsGet(request, call)) Health(request, std::move(call));
   });
   server.HandleHttp("/version", [this](const http::HttpRequest& request, http::HttpCall call) {
-    if (IsGet(request, call)) ReplyVersion(versions_.agreed(), call);
+    if (IsGet(request, call)) ReplyVersion(call);
   });
   server.HandleHttp("/metrics", [this](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) Metrics(std::move(call));
@@ -255,7 +254,7 @@ void ServeProbes(http::Server& server, const Probes& probes) {
     });
   };
   server.HandleHttp("/version", [](const http::HttpRequest& request, http::HttpCall call) {
-    if (IsGet(request, call)) ReplyVersion(version::kFirst, call);
+    if (IsGet(request, call)) ReplyVersion(call);
   });
   serve("/metrics", [probes](const http::HttpRequest&, http::HttpCall call) {
     ReplyMetrics(probes.metrics(), call);

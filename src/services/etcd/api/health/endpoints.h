@@ -19,7 +19,6 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/version/version.h"
-#include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
@@ -40,9 +39,8 @@ class Endpoints {
   // `monitored` tells about damage, and `metrics` makes the page of /metrics. Health checks are
   // counted in `stats`.
   Endpoints(env::Executor& executor, replica::Replica& replica, mvcc::Store& store,
-            const alarm::Alarms& alarms, const version::Versions& versions,
-            const ThisMember& member, const Monitored& monitored, const Limits& limits,
-            ApiStats& stats, MakeMetrics metrics);
+            const alarm::Alarms& alarms, const ThisMember& member, const Monitored& monitored,
+            const Limits& limits, ApiStats& stats, MakeMetrics metrics);
   Endpoints(const Endpoints&) = delete;
   Endpoints& operator=(const Endpoints&) = delete;
 
@@ -79,7 +77,6 @@ class Endpoints {
   replica::Replica& replica_;
   mvcc::Store& store_;
   const alarm::Alarms& alarms_;
-  const version::Versions& versions_;
   const ThisMember& member_;
   const Monitored& monitored_;
   const env::Duration request_timeout_;

@@ -87,9 +87,8 @@ void AddServer(const Parts& parts, const ThisMember& member, const frontend::Quo
         {{"alarm_type", alarm::Name(alarm.type)}, {"server_id", log::Hex(alarm.member.value)}});
   }
   page->Gauge("etcd_server_id", "This member's id", 1, {{"server_id", log::Hex(parts.self.value)}});
-  page->Gauge(
-      "etcd_cluster_version", "The etcd version whose API all members serve", 1,
-      {{"cluster_version", std::string(ClusterApiVersion(parts.versions.agreed()).substr(0, 3))}});
+  page->Gauge("etcd_cluster_version", "The etcd version whose API all members serve", 1,
+              {{"cluster_version", std::string(kClusterApiVersion.substr(0, 3))}});
 }
 
 void AddDisk(const Parts& parts, const Monitored& monitored, const ApiStats& stats, Page* page) {

@@ -288,26 +288,6 @@ class FencedWriteTest : public LockServiceTest {
  protected:
   using Metadata = std::vector<std::pair<std::string, std::string>>;
 
-  // All members support commands with a fence.
-  void Upgrade() {
-    const version::Range speaks{version::kFirst, version::kGuardedCommands};
-    std::string command;
-    for (const NodeId member : {kSelf, kOther}) {
-      command::Encode(command::Kind::kMemberVersion, version::EncodePublished({member, speaks}),
-                      &command);
-      Apply(command);
-    }
-    command::Encode(command::Kind::kClusterVersion,
-                    version::EncodeAgreed(version::kGuardedCommands), &command);
-    Apply(command);
-  }
-  void Apply(const std::string& command) {
-    h_.OnServer([&] {
-      h_.replica().Propose(command, env::Time::Never(), [](const Result<std::string>& reply) {
-        EXPECT_TRUE(reply.ok()) << reply.status();
-      });
-    });
-  }
   Status Put(const std::string& key, const Metadata& metadata) {
     etcdserverpb::PutRequest put;
     put.set_key(key);
@@ -323,7 +303,6 @@ class FencedWriteTest : public LockServiceTest {
 };
 
 TEST_F(FencedWriteTest, NothingIsWrittenOnceTheLockIsLost) {
-  Upgrade();
   const Metadata fence = LockAndFence(0x7b);
   EXPECT_TRUE(Put("a", fence).ok());
   Revoke(0x7b);
@@ -359,7 +338,6 @@ TEST_F(FencedWriteTest, NothingIsWrittenOnceTheLockIsLost) {
 }
 
 TEST_F(FencedWriteTest, ATransactionThatReadsIsAnsweredWhileTheLockIsHeld) {
-  Upgrade();
   const Metadata fence = LockAndFence(1);
   ASSERT_TRUE(Put("a", {}).ok());
   etcdserverpb::TxnRequest read;
@@ -369,37 +347,13 @@ TEST_F(FencedWriteTest, ATransactionThatReadsIsAnsweredWhileTheLockIsHeld) {
   EXPECT_EQ(answer->responses(0).response_range().kvs(0).key(), "a");
 }
 
-TEST_F(FencedWriteTest, RefusedUntilAllMembersUnderstandFences) {
-  const Status status = Put("a", {{"cairn-fence", "job/1@1"}});
-  EXPECT_EQ(status.code(), StatusCode::kFailedPrecondition);
-  EXPECT_THAT(status.message(), HasSubstr("not all members can do this yet"));
-}
-
-// A lock can be taken before the members of a new cluster have agreed on their formats.
-TEST_F(FencedWriteTest, WaitsForTheMembersOfANewCluster) {
-  const Metadata fence = LockAndFence(0x7b);
-  etcdserverpb::PutRequest put;
-  put.set_key("a");
-  const uint64_t written = h_.Begin("/etcdserverpb.KV/Put", put.SerializeAsString(), fence);
-  etcdserverpb::RangeRequest range;
-  range.set_key("a");
-  const uint64_t read = h_.Begin("/etcdserverpb.KV/Range", range.SerializeAsString(), fence);
-  h_.world().RunFor(env::seconds(1));
-  EXPECT_EQ(h_.Answer(written), nullptr);
-  EXPECT_NE(h_.Answer(read), nullptr) << "reads need no fence";
-  Upgrade();
-  EXPECT_TRUE(End(written).ok()) << End(written);
-}
-
 TEST_F(FencedWriteTest, AFenceThatCannotBeReadIsRefused) {
-  Upgrade();
   const Status status = Put("a", {{"cairn-fence", "job/1"}});
   EXPECT_EQ(status.code(), StatusCode::kInvalidArgument);
   EXPECT_THAT(status.message(), HasSubstr("KEY@REVISION"));
 }
 
 TEST_F(FencedWriteTest, OverJson) {
-  Upgrade();
   const std::string body = R"({"key":"YQ=="})";
   h_.OpenRaw("POST /v3/kv/put HTTP/1.1\r\nHost: h\r\nCairn-Fence: job/1@1\r\nContent-Length: " +
              std::to_string(body.size()) + "\r\n\r\n" + body);
@@ -408,7 +362,6 @@ TEST_F(FencedWriteTest, OverJson) {
 }
 
 TEST_F(FencedWriteTest, ALockWithinALockIsGivenUpWithoutTheOuterOne) {
-  Upgrade();
   const Metadata fence = LockAndFence(1);
   Grant(2);
   Grant(3);

@@ -35,8 +35,7 @@ bool IsVersion(std::string_view text) {
 MaintenanceService::MaintenanceService(Methods& methods, const Callers& callers,
                                        replica::Replica& replica, mvcc::Store& store,
                                        const membership::Cluster& cluster,
-                                       const alarm::Alarms& alarms,
-                                       const version::Versions& versions, const ThisMember& member,
+                                       const alarm::Alarms& alarms, const ThisMember& member,
                                        const frontend::Quota& quota, HashQueue& hashes)
     : methods_(methods),
       callers_(callers),
@@ -44,7 +43,6 @@ MaintenanceService::MaintenanceService(Methods& methods, const Callers& callers,
       store_(store),
       cluster_(cluster),
       alarms_(alarms),
-      versions_(versions),
       member_(member),
       quota_(quota),
       hashes_(hashes),
@@ -108,7 +106,7 @@ void MaintenanceService::AnswerStatus(http::UnaryCall& call) {
   response.set_dbsize(static_cast<int64_t>(frontend::DataBytes(store)));
   response.set_dbsizeinuse(static_cast<int64_t>(frontend::DataBytes(store)));
   response.set_dbsizequota(quota_.limit());
-  response.set_storageversion(std::string(ClusterApiVersion(versions_.agreed())));
+  response.set_storageversion(std::string(kClusterApiVersion));
   response.mutable_downgradeinfo();
   response.set_leader(replica_.leader().value);
   response.set_raftindex(node.commit_index.value);
@@ -209,7 +207,7 @@ void MaintenanceService::Downgrade(std::string_view message, http::UnaryCall cal
       etcdserverpb::DowngradeResponse response;
       FillHeader(member_.header(), response.mutable_header());
       response.mutable_header()->set_revision(store_.revision());
-      response.set_version(std::string(ClusterApiVersion(versions_.agreed()).substr(0, 3)));
+      response.set_version(std::string(kClusterApiVersion.substr(0, 3)));
       return call.Reply(response.SerializeAsString());
     }
     default:

@@ -4,7 +4,6 @@
 #include <string_view>
 
 #include "src/cluster/membership/cluster.h"
-#include "src/cluster/version/versions.h"
 #include "src/net/http/server.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/etcd/api/calls/callers.h"
@@ -22,8 +21,8 @@ class MaintenanceService {
  public:
   MaintenanceService(Methods& methods, const Callers& callers, replica::Replica& replica,
                      mvcc::Store& store, const membership::Cluster& cluster,
-                     const alarm::Alarms& alarms, const version::Versions& versions,
-                     const ThisMember& member, const frontend::Quota& quota, HashQueue& hashes);
+                     const alarm::Alarms& alarms, const ThisMember& member,
+                     const frontend::Quota& quota, HashQueue& hashes);
   MaintenanceService(const MaintenanceService&) = delete;
   MaintenanceService& operator=(const MaintenanceService&) = delete;
 
@@ -57,7 +56,6 @@ class MaintenanceService {
   mvcc::Store& store_;
   const membership::Cluster& cluster_;
   const alarm::Alarms& alarms_;
-  const version::Versions& versions_;
   const ThisMember& member_;
   const frontend::Quota& quota_;
   HashQueue& hashes_;

@@ -187,14 +187,5 @@ TEST_F(VersionApplierTest, ARehearsedPutIsAPutToWhoSpeaksIt) {
   EXPECT_EQ(h_.store().revision(), 2);
 }
 
-TEST(BatchVersionTest, NoBatchIsMadeBeforeAllMembersKnowThem) {
-  ApplyHarness h;
-  const std::string put(1, static_cast<char>(command::Kind::kPut));
-  h.versions().Follow(version::kObjects);
-  EXPECT_FALSE(h.applier().MayBatch(put));
-  h.versions().Follow(version::kFifth);
-  EXPECT_TRUE(h.applier().MayBatch(put));
-}
-
 }  // namespace
 }  // namespace cairn::etcd::version_applier_test
