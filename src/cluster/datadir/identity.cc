@@ -152,10 +152,10 @@ Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& da
   return FoundIdentity{*std::move(copy), Status(StatusCode::kDataLoss, first.status().message())};
 }
 
-Status WriteIdentity(env::FileSystem& files, const std::string& data_dir,
-                     const Identity& identity) {
+Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const Identity& identity,
+                     bool lock_out) {
   const std::string path = IdentityPath(data_dir);
-  const bool locked = LocksOut(files, path) || LocksOut(files, path + ".copy");
+  const bool locked = lock_out || LocksOut(files, path) || LocksOut(files, path + ".copy");
   return WriteBoth(files, path, EncodeAs(locked ? kLockingVersion : kVersion, identity));
 }
 

@@ -59,8 +59,9 @@ struct FoundIdentity {
 // damaged. Every error message contains a path.
 Result<FoundIdentity> ReadIdentity(env::FileSystem& files, const std::string& data_dir);
 // The identity is durable when this returns. After a crash during the call, one of the two files
-// may still have the old one.
-Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const Identity& identity);
+// may still have the old one. `lock_out`: it does LockOutOldPrograms in the same step.
+Status WriteIdentity(env::FileSystem& files, const std::string& data_dir, const Identity& identity,
+                     bool lock_out = false);
 
 // Gives both files a version that releases before 0.5.0 refuse. WriteIdentity keeps that version.
 Status LockOutOldPrograms(env::FileSystem& files, const std::string& data_dir);

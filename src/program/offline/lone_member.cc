@@ -9,24 +9,18 @@
 #include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/base/wire.h"
+#include "src/cluster/datadir/folder_writer.h"
+#include "src/cluster/datadir/start_work.h"
 #include "src/cluster/member/log_folder.h"
-#include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/member/repair/recheck.h"
 #include "src/cluster/membership/commands.h"
-#include "src/cluster/membership/lineage.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/witness/last_word.h"
 #include "src/program/offline/kept_state.h"
-#include "src/program/offline/skipping.h"
 #include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/command_tag.h"
 #include "src/replication/replica/conf_record.h"
 #include "src/replication/replica/replica.h"
-#include "src/replication/wal/recovery.h"
-#include "src/replication/wal/segment_files.h"
-#include "src/replication/wal/wal.h"
 #include "src/store/mvcc/files/files_home.h"
-#include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::offline {
 namespace {
@@ -93,60 +87,30 @@ Status AddMembersOfLog(const LoneMemberPlan& plan, Members* members) {
 
 // The first entries of the new cluster. From the first one on, this member alone is the
 // configuration.
-class Beginning {
- public:
-  Beginning(Term term, LogIndex first, NodeId self) : term_(term), first_(first) {
-    conf_.voters = {self};
-  }
-
-  void Change(const raft::ConfChange& change, const std::string& command) {
-    Add(raft::EntryType::kConfChange,
-        raft::conf_change::Encode({conf_, {change}, Tagged(command)}));
-  }
-  void Do(const std::string& command) { Add(raft::EntryType::kNormal, Tagged(command)); }
-  std::vector<raft::Entry> Take() { return std::move(entries_); }
-
- private:
-  // No process has this tag, so nobody waits for the answer.
-  SharedBytes Tagged(const std::string& command) {
-    return replica::TagCommand(arena_, {}, command);
-  }
-  void Add(raft::EntryType type, SharedBytes data) {
-    entries_.push_back({term_, first_ + entries_.size(), type, std::move(data)});
-  }
-
-  const Term term_;
-  const LogIndex first_;
-  raft::ConfState conf_;
-  BytesArena arena_{0};
-  std::vector<raft::Entry> entries_;
-};
-
-std::vector<raft::Entry> FirstEntries(const LoneMemberPlan& plan) {
+datadir::LogStart FirstLog(const LoneMemberPlan& plan) {
   const NodeId self = plan.found.identity.self;
-  Beginning beginning(plan.term, plan.keep.Next(), self);
+  datadir::LogStart first = StartLog(kFirstGroup, plan.found, plan, self);
   // Each other member is removed explicitly, even if the state does not know it: it must not come
   // back.
   for (const membership::Member& other : plan.others) {
-    beginning.Change({raft::ConfChangeKind::kRemove, other.id},
-                     membership::RemoveCommand(other.id));
+    first.AddChange({raft::ConfChangeKind::kRemove, other.id}, membership::RemoveCommand(other.id));
   }
   if (plan.unlisted) {
-    beginning.Change({raft::ConfChangeKind::kAddVoter, self},
-                     membership::AddCommand(self, plan.peer_urls, /*learner=*/false));
+    first.AddChange({raft::ConfChangeKind::kAddVoter, self},
+                    membership::AddCommand(self, plan.peer_urls, /*learner=*/false));
   }
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
-  beginning.Change({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
-  for (const std::string& command : plan.stores.CommandsFor(kFirstGroup)) beginning.Do(command);
-  if (plan.moves) beginning.Do(membership::UpdateCommand(self, plan.peer_urls));
+  first.AddChange({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
+  for (const std::string& command : plan.stores.CommandsFor(kFirstGroup)) first.Add(command);
+  if (plan.moves) first.Add(membership::UpdateCommand(self, plan.peer_urls));
   if (plan.stores.catalog.map.version() > 0) {
     std::string command;
     command::Encode(command::Kind::kStoreMap,
                     placement::EncodeMapCommand(placement::Replace{plan.stores.catalog.map}),
                     &command);
-    beginning.Do(command);
+    first.Add(command);
   }
-  return beginning.Take();
+  return first;
 }
 
 // Whether lost entries may have added members. Nobody could tell those that they were removed, so
@@ -157,34 +121,6 @@ bool MayHaveLostMembers(const LoneMemberPlan& plan) {
 
 // Other members know this cluster too, or this is a copy and the original still runs.
 bool IsKnownElsewhere(const LoneMemberPlan& plan) { return !plan.others.empty() || plan.moves; }
-
-// The new id must be durable before this member becomes a majority by itself. Otherwise, after a
-// crash in between, it would tell the others, in their own cluster's name, that they were removed.
-Status TakeNewId(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan) {
-  plan->found.identity.cluster = datadir::DrawClusterId(env.executor.random());
-  return datadir::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
-}
-
-// Moves the unusable log aside. The identity names the next log before that exists.
-Status PutAside(env::Env env, const OfflineFolder& folder, LoneMemberPlan* plan,
-                wal::Options* next) {
-  const std::string why = plan->found.log.message();
-  if (Status s = member::PutLogAside(env.files, next->directory, why, member::FurtherLog::kKeep);
-      !s.ok())
-    return s;
-  next->log_id = wal::DrawLogId(env.executor.random());
-  plan->found.identity.log = next->log_id;
-  return datadir::WriteIdentity(env.files, folder.data_dir, plan->found.identity);
-}
-
-Status SaveIdentity(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
-  datadir::Identity identity = plan.found.identity;
-  const std::vector<membership::Member> self = {{identity.self, identity.name, plan.peer_urls, {}}};
-  if (Status s = datadir::NoteExpectedMembers(env.files, folder.data_dir, self); !s.ok()) return s;
-  identity.complete = true;
-  identity.noted_alone = true;
-  return datadir::WriteIdentity(env.files, folder.data_dir, identity);
-}
 
 // A start reads less of the state than this inspection did, and may not find the damage.
 Status NoteDamage(env::Env env, const OfflineFolder& folder, GroupId group, const Status& damage) {
@@ -203,12 +139,6 @@ Status NoteAllDamage(env::Env env, const OfflineFolder& folder, const LoneMember
       return s;
   }
   return NoteDamage(env, folder, folder.group, plan.found.store);
-}
-
-Status SaveCatalog(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan) {
-  if (!env.files.Exists(GroupsFolder(folder)) && plan.stores.catalog.map.version() == 0)
-    return OkStatus();
-  return member::WriteCatalog(env.files, GroupsFolder(folder), plan.stores.catalog);
 }
 
 // Checks that the log now is what was planned.
@@ -240,28 +170,6 @@ Status MayBeSurvivor(const Inspection& i, const std::string& log_folder) {
                 i.store.message() + "; take another one, or a copy"};
   }
   return OkStatus();
-}
-
-// The state of one call of MakeLoneMember.
-struct Work {
-  Work(env::Env e, OfflineFolder f, LoneMemberPlan p, absl::AnyInvocable<void(const Status&)> d)
-      : env(e), folder(std::move(f)), plan(std::move(p)), done(std::move(d)) {}
-
-  env::Env env;
-  const OfflineFolder folder;
-  LoneMemberPlan plan;  // holds the folder's lock
-  env::Routine<Status> rebuilding =
-      Rebuild(env, folder, plan.found, plan.stores.rebuilt, plan.stores.skips_at.has_value());
-  std::unique_ptr<wal::Wal> log;
-  absl::AnyInvocable<void(const Status&)> done;
-};
-
-void Finish(const std::shared_ptr<Work>& work, const Status& status) {
-  work->env.executor.Post([work, status] {
-    work->log.reset();
-    work->plan.lock.reset();
-    work->done(status);
-  });
 }
 
 // Also plans what the member will serve, and where.
@@ -313,120 +221,62 @@ std::string WhatTheWitnessKnows(const LoneMemberPlan& plan, raft::EntryId end) {
          std::to_string(index > end.index ? index - end.index : 1) + " of the entries.\n";
 }
 
-// The log may be a new one. Without its mark, an earlier release would take the tables for damage.
-Status UpgradeLogBesideTables(env::Env env, const OfflineFolder& folder) {
-  const auto home = mvcc::FilesHome::Open(env.files, StoreFolder(folder, kFirstGroup));
-  if (!home.ok() || !mvcc::tables::IsIn(env.files, home->current())) return OkStatus();
-  return wal::UpgradeIdentity(env.files, LogFolder(folder));
-}
-
-// It comes before the log changes.
-Status RenewLineage(const Work& work) {
-  const std::string& data_dir = work.folder.data_dir;
-  if (Status s = membership::RenewIdentity(work.env, data_dir + "/member"); !s.ok()) return s;
-  return work.plan.stores.skips_at ? RequireSkips(work.env, data_dir) : OkStatus();
-}
-
-// Ok: the new cluster's first entries are being written, and Finish follows.
-Status BeginCluster(const std::shared_ptr<Work>& work, bool new_cluster) {
-  const env::Env env = work->env;
-  const OfflineFolder& folder = work->folder;
-  const LoneMemberPlan& plan = work->plan;
-  if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))) {
-    if (Status s = TakeNewId(env, folder, &work->plan); !s.ok()) return s;
-  }
-  if (Status s = RenewLineage(*work); !s.ok()) return s;
-  if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) return s;
-  wal::Options options;
-  options.directory = LogFolder(folder);
-  // A log that the default store cannot use may still hold the entries of other stores.
-  if (plan.log_anew && (!plan.found.log_readable || plan.found.copies.empty())) {
-    if (Status s = PutAside(env, folder, &work->plan, &options); !s.ok()) return s;
-  }
-  options.segment_bytes = folder.segment_bytes;
-  options.go_on_without_data = true;
-  auto log = wal::Wal::Open(env, options);
-  if (!log.ok()) return log.status();
-  work->log = *std::move(log);
-  AppendToStores(*work->log, plan.stores, plan.found);
-  std::vector<raft::Entry> entries = FirstEntries(plan);
-  const LogIndex last = entries.back().index;
-  const auto check_and_save = [folder, last](const std::shared_ptr<Work>& w) {
-    w->log.reset();
-    if (Status s = CheckLog(w->env, folder, w->plan, last); !s.ok()) return s;
-    if (Status s = UpgradeLogBesideTables(w->env, folder); !s.ok()) return s;
-    if (Status s = SaveCatalog(w->env, folder, w->plan); !s.ok()) return s;
-    if (Status s = SaveIdentity(w->env, folder, w->plan); !s.ok()) return s;
-    return member::ForgetRejoin(w->env.files, LogFolder(folder));
-  };
-  AppendFirst(*work->log, folder.group, plan.found, plan, plan.found.identity.self,
-              std::move(entries),
-              [check_and_save, weak = std::weak_ptr<Work>(work)](const Status& written) {
-                const auto w = weak.lock();
-                if (w == nullptr) return;
-                if (!written.ok()) return Finish(w, written);
-                // The log must not be destroyed inside its own completion.
-                w->env.executor.Post([check_and_save, w] { Finish(w, check_and_save(w)); });
-              });
-  return OkStatus();
-}
-
-// Has only groups that get some.
-std::map<GroupId, std::vector<std::string>> CommandsByGroup(const StoresPlan& stores) {
-  std::map<GroupId, std::vector<std::string>> commands = {
-      {kFirstGroup, stores.CommandsFor(kFirstGroup)}};
-  for (const auto& [group, log] : stores.kept) commands[group] = stores.CommandsFor(group);
-  std::erase_if(commands, [](const auto& each) { return each.second.empty(); });
-  return commands;
-}
-
 // A member that is alone already keeps its configuration and its map of stores. But its directory
-// may be a copy, whose original still runs or has written newer bytes to the disks. So the identity
-// is renewed, and the stores get their commands. Ok: Finish follows.
-Status ContinueCluster(const std::shared_ptr<Work>& work) {
-  const OfflineFolder& folder = work->folder;
-  const LoneMemberPlan& plan = work->plan;
-  if (Status s = RenewLineage(*work); !s.ok()) return s;
-  const std::map<GroupId, std::vector<std::string>> commands = CommandsByGroup(plan.stores);
-  if (commands.empty()) {
-    Finish(work, OkStatus());
-    return OkStatus();
+// may be a copy, whose original still runs or has written newer bytes to the disks. So its stores get
+// their commands. The result has only the groups that get some.
+std::vector<datadir::LogStart> LogsOfCommands(const LoneMemberPlan& plan) {
+  const NodeId self = plan.found.identity.self;
+  std::vector<datadir::LogStart> logs = {StartLog(kFirstGroup, plan.found, plan, self)};
+  for (const auto& [group, next] : plan.stores.kept)
+    logs.push_back(StartLog(group, plan.found.copies.at(group), next, self));
+  for (datadir::LogStart& log : logs) {
+    for (const std::string& command : plan.stores.CommandsFor(log.group)) log.Add(command);
   }
-  wal::Options options;
-  options.directory = LogFolder(folder);
-  options.segment_bytes = folder.segment_bytes;
-  options.go_on_without_data = true;
-  auto log = wal::Wal::Open(work->env, options);
-  if (!log.ok()) return log.status();
-  work->log = *std::move(log);
-  BytesArena arena(0);
-  for (const auto& [group, own] : commands) {
-    const LogPlan* next = &plan;
-    const GroupInspection* found = &plan.found;
-    if (group != kFirstGroup) {
-      next = &plan.stores.kept.at(group);
-      found = &plan.found.copies.at(group);
-    }
-    std::vector<raft::Entry> entries;
-    entries.reserve(own.size());
-    for (const std::string& command : own) {
-      entries.push_back({next->term, next->keep.Next() + entries.size(), raft::EntryType::kNormal,
-                         replica::TagCommand(arena, {}, command)});
-    }
-    // The last write is durable only after the others, and fails if one of them does.
-    const bool last = group == commands.rbegin()->first;
-    AppendFirst(*work->log, group, *found, *next, plan.found.identity.self, std::move(entries),
-                [last, weak = std::weak_ptr<Work>(work)](const Status& written) {
-                  const auto w = weak.lock();
-                  if (last && w != nullptr) Finish(w, written);
-                });
+  std::erase_if(logs, [](const datadir::LogStart& log) { return log.entries.empty(); });
+  return logs;
+}
+
+datadir::FolderPlan PlanFolder(env::Env env, const OfflineFolder& folder,
+                               const LoneMemberPlan& plan, bool new_cluster) {
+  datadir::FolderPlan next{.draws_lineage = true, .skips = plan.stores.skips_at.has_value()};
+  if (plan.alone_already) {
+    next.logs = LogsOfCommands(plan);
+    return next;
   }
-  return OkStatus();
+  if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan)))
+    next.cluster = datadir::DrawClusterId(env.executor.random());
+  next.logs = LogsOfStores(plan.stores, plan.found);
+  const LogIndex last = next.logs.emplace_back(FirstLog(plan)).last;
+  next.check_log = [env, &folder, &plan, last] { return CheckLog(env, folder, plan, last); };
+  if (env.files.Exists(GroupsFolder(folder)) || plan.stores.catalog.map.version() > 0)
+    next.catalog = plan.stores.catalog;
+  next.alone_at = plan.peer_urls;
+  return next;
+}
+
+// `plan` holds the folder's lock.
+env::Routine<Status> WriteLoneMember(env::Env env, OfflineFolder folder, LoneMemberPlan plan,
+                                     bool new_cluster) {
+  const Inspection& found = plan.found;
+  datadir::FolderWriter writer(env, folder, found.identity);
+  if (!plan.alone_already) {
+    if (Status s = RemoveLeftovers(env.files, folder, plan.stores); !s.ok()) co_return s;
+    const bool skips = plan.stores.skips_at.has_value();
+    const Status rebuilt = co_await Rebuild(env, folder, found, plan.stores.rebuilt, skips);
+    if (!rebuilt.ok()) co_return rebuilt;
+    if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) co_return s;
+    // A log that the default store cannot use may still hold the entries of other stores.
+    if (plan.log_anew && (!found.log_readable || found.copies.empty())) {
+      if (Status s = writer.PutLogAside(found.log.message()); !s.ok()) co_return s;
+    }
+  }
+  const datadir::FolderPlan next = PlanFolder(env, folder, plan, new_cluster);
+  co_return co_await writer.Finish(next);
 }
 
 std::string DescribeAlone(const LoneMemberPlan& plan) {
   const std::string alone = "This member is the only one already";
-  if (CommandsByGroup(plan.stores).empty()) return alone + ": there is nothing to do.\n";
+  if (LogsOfCommands(plan).empty()) return alone + ": there is nothing to do.\n";
   const bool freezes = std::ranges::any_of(plan.stores.KeptKinds(), [&](const std::string& kind) {
     return plan.stores.commands.contains(kind);
   });
@@ -528,22 +378,8 @@ std::string DescribePlace(const LoneMemberPlan& plan) {
 std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,
                                      const LoneMemberPlan& plan, bool new_cluster,
                                      absl::AnyInvocable<void(const Status&)> done) {
-  auto work = std::make_shared<Work>(env, folder, plan, std::move(done));
-  if (plan.alone_already) {
-    if (Status s = ContinueCluster(work); !s.ok()) Finish(work, s);
-    return work;
-  }
-  if (Status s = RemoveLeftovers(env.files, folder, plan.stores); !s.ok()) {
-    Finish(work, s);
-    return work;
-  }
-  work->rebuilding.Start([new_cluster, weak = std::weak_ptr<Work>(work)] {
-    const auto w = weak.lock();
-    Status status = w->rebuilding.result();
-    if (status.ok()) status = BeginCluster(w, new_cluster);
-    if (!status.ok()) Finish(w, status);
-  });
-  return work;
+  return datadir::StartWork(env.executor, WriteLoneMember(env, folder, plan, new_cluster),
+                            std::move(done));
 }
 
 }  // namespace cairn::offline

@@ -6,12 +6,9 @@
 #include <utility>
 
 #include "src/cluster/apply/skip.h"
-#include "src/cluster/background/report.h"
 #include "src/cluster/member/groups/group_folders.h"
 #include "src/cluster/monitor/words.h"
 #include "src/program/offline/skipping.h"
-#include "src/raft/conf_change/conf_change.h"
-#include "src/replication/replica/command_tag.h"
 #include "src/services/sharding/state/conversion.h"
 
 namespace cairn::offline {
@@ -243,16 +240,13 @@ LogPlan PlanLog(const GroupInspection& found) {
   return plan;
 }
 
-void AppendFirst(wal::Wal& log, GroupId group, const GroupInspection& found, const LogPlan& plan,
-                 NodeId self, std::vector<raft::Entry> entries, wal::Wal::Done done) {
+datadir::LogStart StartLog(GroupId group, const GroupInspection& found, const LogPlan& plan,
+                           NodeId self) {
   const raft::EntryId applied = found.point->applied;
-  if (plan.cut) log.Cut(group, applied);  // takes effect with the write
-  wal::Write write;
-  write.group = group;
-  write.hard_state = raft::HardState{plan.term, self, entries.back().index};
-  write.entries = std::move(entries);
-  if (plan.log_anew && applied.index.value > 0) write.reset = applied;
-  log.Append(std::move(write), std::move(done));
+  datadir::LogStart log{.group = group, .term = plan.term, .last = plan.keep, .vote = self};
+  if (plan.cut) log.cut = applied;
+  if (plan.log_anew && applied.index.value > 0) log.reset = applied;
+  return log;
 }
 
 Result<StoresPlan> PlanStores(env::Env env, const OfflineFolder& folder,
@@ -370,27 +364,18 @@ std::string Describe(const StoresPlan& plan, const Inspection& found) {
          "docs/operating/stores.md\n";
 }
 
-void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& found) {
+std::vector<datadir::LogStart> LogsOfStores(const StoresPlan& plan, const Inspection& found) {
   const NodeId self = found.identity.self;
-  raft::ConfState alone;
-  alone.voters = {self};
-  const SharedBytes change =
-      raft::conf_change::Encode({alone, {{raft::ConfChangeKind::kAddVoter, self}}, {}});
-  BytesArena arena(0);
+  std::vector<datadir::LogStart> logs;
   for (const auto& [group, next] : plan.kept) {
-    std::vector<raft::Entry> entries = {
-        {next.term, next.keep.Next(), raft::EntryType::kConfChange, change}};
-    std::vector<std::string> commands = plan.CommandsFor(group);
+    datadir::LogStart& log = logs.emplace_back(StartLog(group, found.copies.at(group), next, self));
+    log.AddChange({raft::ConfChangeKind::kAddVoter, self});
+    for (const std::string& command : plan.CommandsFor(group)) log.Add(command);
     // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
     if (plan.catalog.map.Find(group)->kind == placement::kEtcdKind)
-      commands.push_back(sharding::ThawCommand(plan.agreed));
-    for (const std::string& command : commands) {
-      entries.push_back({next.term, entries.back().index.Next(), raft::EntryType::kNormal,
-                         replica::TagCommand(arena, {}, command)});
-    }
-    AppendFirst(log, group, found.copies.at(group), next, self, std::move(entries),
-                background::LogFailure("recover a store", plan.catalog.map.Find(group)->name));
+      log.Add(sharding::ThawCommand(plan.agreed));
   }
+  return logs;
 }
 
 }  // namespace cairn::offline

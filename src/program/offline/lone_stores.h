@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/datadir/folder_writer.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/cluster/version/version.h"
 #include "src/program/offline/lone_shards.h"
 #include "src/program/offline/offline.h"
-#include "src/replication/wal/wal.h"
 
 namespace cairn::offline {
 
@@ -26,9 +26,9 @@ struct LogPlan {
 };
 // `found` has a point.
 LogPlan PlanLog(const GroupInspection& found);
-// Appends the first entries of the new cluster, as committed ones.
-void AppendFirst(wal::Wal& log, GroupId group, const GroupInspection& found, const LogPlan& plan,
-                 NodeId self, std::vector<raft::Entry> entries, wal::Wal::Done done);
+// For the first entries of the new cluster.
+datadir::LogStart StartLog(GroupId group, const GroupInspection& found, const LogPlan& plan,
+                           NodeId self);
 
 struct StoresPlan {
   member::Catalog catalog;  // the new one; its map has the version 0 if there never were stores
@@ -61,8 +61,7 @@ Result<StoresPlan> PlanStores(env::Env env, const OfflineFolder& folder,
 Status RemoveLeftovers(env::FileSystem& files, const OfflineFolder& folder, const StoresPlan& plan);
 // For people.
 std::string Describe(const StoresPlan& plan, const Inspection& found);
-// Gives each kept copy a configuration with this member alone. A later write of the log fails if one
-// of these does, and is durable only after them.
-void AppendToStores(wal::Wal& log, const StoresPlan& plan, const Inspection& found);
+// They give each kept copy a configuration with this member alone.
+std::vector<datadir::LogStart> LogsOfStores(const StoresPlan& plan, const Inspection& found);
 
 }  // namespace cairn::offline

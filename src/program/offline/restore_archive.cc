@@ -12,14 +12,17 @@
 #include "src/base/text.h"
 #include "src/cluster/apply/skip.h"
 #include "src/cluster/archive/parts.h"
+#include "src/cluster/datadir/folder_writer.h"
+#include "src/cluster/datadir/start_work.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/version/versions.h"
+#include "src/program/offline/saved_stores.h"
 #include "src/program/offline/skipping.h"
+#include "src/services/etcd/restore/close_store.h"
 #include "src/services/etcd/restore/without_keys.h"
 #include "src/store/auth/closing.h"
 #include "src/store/auth/records.h"
-#include "src/store/mvcc/files/files_home.h"
 
 namespace cairn::offline {
 namespace {
@@ -52,31 +55,33 @@ Result<std::optional<auth::User>> ReadClosingRoot(archive::Reader& reader) {
   return std::optional(auth::DecodeUser(root));
 }
 
-class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
+class ArchiveRestoring {
  public:
-  ArchiveRestoring(env::Env env, datadir::RestoreOptions options, ArchiveOptions archive,
-                   RestoreArchiveDone done)
+  ArchiveRestoring(env::Env env, datadir::RestoreOptions options, ArchiveOptions archive)
       : env_(env),
         options_(std::move(options)),
         archive_(std::move(archive)),
-        member_(env, options_.folder, options_.identity),
-        done_(std::move(done)) {
+        writer_(env, options_.folder, options_.identity) {
     restored_.backup = options_.backup;
     restored_.only = archive_.store;
   }
 
-  void Start() {
-    if (Status s = Prepare(); !s.ok() || !copies_.contains(options_.identity.self))
-      return Finish(s);
-    member_.Begin([this](const Status& begun) {
-      if (Status s = begun.ok() ? WriteStores() : begun; !s.ok()) Finish(s);
-    });
+  env::Routine<Result<RestoredArchive>> Run() {
+    Status status = Prepare();
+    if (status.ok() && copies_.contains(options_.identity.self)) status = co_await WriteMember();
+    if (!status.ok()) {
+      first_files_.reset();
+      writer_.Abandon();
+      co_return status;
+    }
+    restored_.member = {options_.folder.data_dir, writer_.identity()};
+    co_return restored_;
   }
 
  private:
   // Before anything is written. A pipe can only be checked while it is restored.
   Status Prepare() {
-    if (Status s = member_.Check(); !s.ok()) return s;
+    if (Status s = writer_.CheckNew(); !s.ok()) return s;
     if (!archive_.pipe) {
       auto file = env_.files.Open(options_.backup, env::OpenMode::kRead);
       if (!file.ok()) return file.status();
@@ -107,7 +112,32 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
                    "--initial-cluster");
   }
 
+  env::Routine<Status> WriteMember() {
+    if (Status s = writer_.BeginNew(); !s.ok()) co_return s;
+    if (Status s = WriteStores(); !s.ok()) co_return s;
+    auto store = mvcc::Store::Open(env_.executor, std::move(first_files_), {});
+    if (!store.ok()) co_return store.status();
+    WriteCluster(**store);
+    plan_.logs.push_back(datadir::LogStart::After(kFirstGroup, (*store)->applied()));
+    const Status flushed = co_await etcd::restore::FlushAndClose(env_.executor, *std::move(store));
+    if (!flushed.ok()) co_return flushed;
+    plan_.cluster = datadir::ClusterWithData(options_.identity.cluster, Origin());
+    plan_.skips = options_.skips;
+    plan_.catalog.emplace().map = map_;  // it says that no copy has promised anything before
+    co_return co_await writer_.Finish(plan_);
+  }
+
+  std::string Origin() const {
+    return Join({std::string(kArchiveSalt), std::to_string(reader_->checksum()),
+                 std::to_string(options_.bump_revision), archive_.store, restored_.witness},
+                ",") +
+           (closing_root_ ? ",closed" : "") + (options_.skips ? ",skips" : "");
+  }
+
   Status WriteStores() {
+    auto first = writer_.OpenStore(kFirstGroup);
+    if (!first.ok()) return first.status();
+    first_files_ = *std::move(first);
     map_ = {1, GroupId(std::max(reader_->head().last_group(), kFirstGroup.value))};
     while (true) {
       const auto store = reader_->NextStore();
@@ -126,17 +156,6 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     }
     if (restored_.stores.empty())
       return archive::NoSuchStore(options_.backup, archive_.store, restored_.left_out);
-    // The catalog says that no copy has promised anything before.
-    const Status noted =
-        member::WriteCatalog(env_.files, GroupsFolder(options_.folder), {map_, {}, false});
-    if (!noted.ok()) return noted;
-    const std::string origin =
-        Join({std::string(kArchiveSalt), std::to_string(reader_->checksum()),
-              std::to_string(options_.bump_revision), archive_.store, restored_.witness},
-             ",") +
-        (closing_root_ ? ",closed" : "") + (options_.skips ? ",skips" : "");
-    member_.Finish([this](mvcc::Store& store) { WriteCluster(store); }, groups_, origin,
-                   [this](const Status& status) { Finish(status); });
     return OkStatus();
   }
 
@@ -150,40 +169,22 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     result.kind = store.kind();
     for (const NodeId id : place.members) result.members.push_back(NameOf(id));
     std::ranges::sort(result.members);
-    if (!first) {
-      map_.Add(
-          {.group = GroupId(store.group()),
-           .name = store.name(),
-           .kind = store.kind(),
-           .first = place,
-           .quota_bytes = store.quota_bytes(),
-           .copies = store.copies(),
-           .wanted = place,
-           .holders = place.members,
-           // A clone that was saved before its first entry must not open as an empty file system.
-           .origin = store.kind() == "file_system" ? "restored" : "",
-           .balanced = store.kind() == placement::kShardedKind});
-    }
+    if (!first) map_.Add(RecordOfSaved(store, place.members));
     if (store.kind() == placement::kShardedKind) AddShard(*map_.Find(GroupId(store.group())));
     if (!place.Has(options_.identity.self)) return OkStatus();
-    const auto state = first ? archive::LoadState(*reader_, member_.files(), options_.bump_revision)
+    const auto state = first ? archive::LoadState(*reader_, *first_files_, options_.bump_revision)
                              : WriteCopy(store);
     if (state.ok()) result.state = *state;
     return state.status();
   }
 
-  // One shard gets all keys. Its group is a new one, and the last of the map.
-  void AddShard(placement::StoreRecord shard) {
+  // The shard's group is a new one, and the last of the map.
+  void AddShard(const placement::StoreRecord& root) {
     placement::StoreMap larger(map_.version(), GroupId(map_.last_group().value + 1));
     for (const auto& [group, store] : map_.all()) larger.Add(store);
+    larger.Add(OnlyShardOf(root, larger.last_group()));
+    for (const NodeId id : root.holders) ++copies_.at(id);
     map_ = std::move(larger);
-    shard.owner = std::exchange(shard.group, map_.last_group());
-    shard.name = placement::ShardName(shard.name, 1);
-    shard.kind = placement::kShardKind;
-    shard.quota_bytes = 0;
-    shard.balanced = false;
-    for (const NodeId id : shard.holders) ++copies_.at(id);
-    map_.Add(std::move(shard));
   }
 
   // Prefers the store's old members, then other old members, then those with few copies. A member
@@ -213,37 +214,22 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     // restore by the ids of commits.
     const uint64_t bump = store.kind() == placement::kVolumeKind ? 0 : options_.bump_revision;
     const bool sharded = store.kind() == placement::kShardedKind;
-    return WriteGroup(sharded ? map_.last_group() : group, [&](mvcc::SortedFiles& files) {
-      auto state = archive::LoadState(*reader_, files, bump);
-      if (!state.ok()) return state;
-      const auto mark = [&](mvcc::SortedFiles& set) {
-        const Status marked =
-            options_.skips && HasTokens(store.kind()) ? apply::MarkSkipDue(set) : OkStatus();
-        return marked.ok() ? state : marked;
-      };
-      if (!sharded) return mark(files);
-      return WriteGroup(group, [&](mvcc::SortedFiles& root) {
-        const Status copied = etcd::restore::CopyWithoutKeys(files, root);
-        return copied.ok() ? mark(root) : copied;
-      });
-    });
-  }
-
-  Result<archive::LoadedState> WriteGroup(
-      GroupId group, absl::FunctionRef<Result<archive::LoadedState>(mvcc::SortedFiles&)> fill) {
-    const std::string folder = StoreFolder(options_.folder, group);
-    const auto home = mvcc::FilesHome::Open(env_.files, folder);
-    if (!home.ok()) return home.status();
-    auto files = options_.folder.files.open(env_.files, home->current());
+    const GroupId of_keys = sharded ? map_.last_group() : group;
+    const auto files = writer_.OpenStore(of_keys);
     if (!files.ok()) return files.status();
-    auto state = fill(**files);
+    auto state = archive::LoadState(*reader_, **files, bump);
     if (!state.ok()) return state;
-    files->reset();
-    for (const std::string& path : {home->current(), folder}) {
-      if (Status s = env_.files.SyncDirectory(path); !s.ok()) return s;
+    plan_.logs.push_back(datadir::LogStart::After(of_keys, state->point.applied));
+    Status written;
+    if (sharded) {
+      const auto root = writer_.OpenStore(group);
+      if (!root.ok()) return root.status();
+      written = etcd::restore::CopyWithoutKeys(**files, **root, options_.skips);
+      plan_.logs.push_back(datadir::LogStart::After(group, state->point.applied));
+    } else if (options_.skips && HasTokens(store.kind())) {
+      written = apply::MarkSkipDue(**files);
     }
-    groups_[group] = state->point.applied;
-    return state;
+    return written.ok() ? state : written;
   }
 
   // The first group's records of the new cluster. New stores need members whose version is known.
@@ -285,31 +271,26 @@ class ArchiveRestoring : public std::enable_shared_from_this<ArchiveRestoring> {
     restored_.kept_root = true;
   }
 
-  void Finish(Status status) {
-    if (!status.ok()) member_.Abandon();
-    env_.executor.Post([weak = weak_from_this(), status = std::move(status)] {
-      const auto self = weak.lock();
-      if (self == nullptr) return;
-      if (!status.ok()) return self->done_(status);
-      self->restored_.member = self->member_.made();
-      self->done_(self->restored_);
-    });
-  }
-
   env::Env env_;
   const datadir::RestoreOptions options_;
   const ArchiveOptions archive_;
-  datadir::NewMember member_;
-  RestoreArchiveDone done_;
-  std::unique_ptr<env::File> file_;  // null for a pipe
+  datadir::FolderWriter writer_;
+  datadir::FolderPlan plan_;
+  std::unique_ptr<mvcc::SortedFiles> first_files_;  // until the default store owns them
+  std::unique_ptr<env::File> file_;                 // null for a pipe
   std::optional<archive::Reader> reader_;
   std::map<NodeId, size_t> copies_;  // how many each member with data has so far
   std::set<std::string> old_names_;
   std::optional<auth::User> closing_root_;  // of a default store that is left out
   placement::StoreMap map_;
-  std::map<GroupId, raft::EntryId> groups_;  // this member's other copies, with their last entries
   RestoredArchive restored_;
 };
+
+env::Routine<Result<RestoredArchive>> RestoreStores(env::Env env, datadir::RestoreOptions options,
+                                                    ArchiveOptions archive) {
+  ArchiveRestoring restoring(env, std::move(options), std::move(archive));
+  co_return co_await restoring.Run();
+}
 
 std::string StoreLine(const RestoredArchive::Store& store) {
   std::string line = "  " + store.name + ": ";
@@ -356,10 +337,8 @@ std::string Describe(const RestoredArchive& restored) {
 
 std::shared_ptr<void> RestoreArchive(env::Env env, datadir::RestoreOptions options,
                                      ArchiveOptions archive, RestoreArchiveDone done) {
-  auto restoring = std::make_shared<ArchiveRestoring>(env, std::move(options), std::move(archive),
-                                                      std::move(done));
-  restoring->Start();
-  return restoring;
+  return datadir::StartWork(
+      env.executor, RestoreStores(env, std::move(options), std::move(archive)), std::move(done));
 }
 
 }  // namespace cairn::offline

@@ -12,6 +12,7 @@
 #include "src/cluster/archive/parts.h"
 #include "src/cluster/archive/state.h"
 #include "src/objects/node/store_kind.h"
+#include "src/program/offline/saved_stores.h"
 #include "src/services/backup/repository/chain.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/latest_family.h"
@@ -31,17 +32,7 @@ placement::StoreRecord Placed(const cairnpb::BackupStore& store, std::vector<Nod
   if (store.copies() != placement::kEverywhere && store.copies() < members.size())
     members.resize(store.copies());
   std::ranges::sort(members);
-  return {.group = GroupId(store.group()),
-          .name = store.name(),
-          .kind = store.kind(),
-          .first = {members},
-          .quota_bytes = store.quota_bytes(),
-          .copies = store.copies(),
-          .wanted = {members},
-          .holders = members,
-          // A clone that was saved before its first entry must not open as an empty file system.
-          .origin = store.kind() == "file_system" ? "restored" : "",
-          .balanced = store.kind() == placement::kShardedKind};
+  return offline::RecordOfSaved(store, members);
 }
 
 // Writes the changes of a saved store into sorted files, as one batch.
@@ -206,15 +197,8 @@ placement::StoreMap MapOf(const backup::Manifest& manifest, const std::vector<No
       continue;
     }
     records.push_back(Placed(store, members));
-    if (store.kind() != placement::kShardedKind) continue;
-    // One shard gets all keys, as in a restore.
-    placement::StoreRecord shard = records.back();
-    shard.owner = std::exchange(shard.group, GroupId(++last_group));
-    shard.name = placement::ShardName(shard.name, 1);
-    shard.kind = placement::kShardKind;
-    shard.quota_bytes = 0;
-    shard.balanced = false;
-    records.push_back(std::move(shard));
+    if (store.kind() == placement::kShardedKind)
+      records.push_back(offline::OnlyShardOf(records.back(), GroupId(++last_group)));
   }
   if (has_files) {
     if (files.group() == 0) files.set_quota_bytes(-1);

@@ -9,24 +9,20 @@
 #include "src/base/file_fields.h"
 #include "src/base/log.h"
 #include "src/cluster/apply/skip.h"
+#include "src/cluster/datadir/folder_writer.h"
 #include "src/cluster/datadir/identity.h"
 #include "src/cluster/member/group_member.h"
-#include "src/cluster/member/groups/catalog.h"
 #include "src/cluster/member/log_folder.h"
 #include "src/cluster/member/repair/lost_log.h"
-#include "src/cluster/membership/lineage.h"
 #include "src/cluster/placement/map_commands.h"
 #include "src/cluster/trust/promotion.h"
 #include "src/objects/ledger/following.h"
 #include "src/objects/node/store_kind.h"
 #include "src/program/offline/skipping.h"
 #include "src/program/standby/stage.h"
-#include "src/replication/replica/command_tag.h"
 #include "src/replication/replica/conf_record.h"
-#include "src/replication/wal/segment_files.h"
 #include "src/services/etcd/restore/without_keys.h"
 #include "src/store/auth/records.h"
-#include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/files/latest_family.h"
 
 namespace cairn::standby {
@@ -61,56 +57,50 @@ std::string SystemKey(std::string_view name) {
 
 class Switching {
  public:
-  explicit Switching(const SwitchParts& parts)
+  Switching(const SwitchParts& parts, datadir::Identity own)
       : parts_(parts),
         files_(parts.env.files),
         folder_(parts.folder),
         member_(folder_.data_dir + "/member"),
-        stage_(StageFolder(folder_.data_dir)) {}
+        stage_(StageFolder(folder_.data_dir)),
+        writer_(parts.env, folder_, std::move(own)) {}
 
-  Status Run() {
+  env::Routine<Status> Run() {
     const Result<uint64_t> identity = ReadChecked<uint64_t>(files_, OrderFile(stage_));
-    if (!identity.ok()) return identity.status();
-    const auto found = datadir::ReadIdentity(files_, folder_.data_dir);
-    if (!found.ok()) return found.status();
-    own_ = found->identity;
-    // Without its disk, the old log would come back later.
-    const auto log = member::InspectLogFolder(files_, LogFolder(folder_));
-    if (!log.ok()) return log.status();
-    if (!log->has_log() && !files_.Exists(EmptiedFile(stage_)))
-      return {StatusCode::kFailedPrecondition, "no log is in " + LogFolder(folder_)};
-    if (Status s = Empty(*log); !s.ok()) return s;
-    if (Status s = HasPlan(files_, stage_) ? TakeStage() : Rejoin(); !s.ok()) return s;
-    if (Status s = RecordIdentity(*identity); !s.ok()) return s;
+    if (!identity.ok()) co_return identity.status();
+    next_.lineage = *identity;
+    if (Status s = Empty(); !s.ok()) co_return s;
+    if (Status s = writer_.RemoveLog(); !s.ok()) co_return s;
+    if (Status s = HasPlan(files_, stage_) ? TakeStage() : Rejoin(); !s.ok()) co_return s;
+    const Status written = co_await writer_.Finish(next_);
+    co_return written.ok() ? RemoveStage(*identity) : written;
+  }
+
+ private:
+  Status RemoveStage(uint64_t identity) {
     // All of the stage goes at once, because a later promotion must find none of it.
     const std::string used = stage_ + ".old";
     if (Status s = env::RemoveTree(files_, used); !s.ok()) return s;
     if (Status s = files_.Rename(stage_, used); !s.ok()) return s;
     if (Status s = files_.SyncDirectory(member_); !s.ok()) return s;
     log::Info("this member has switched to the promoted stores",
-              {{"identity", log::Hex(*identity)}});
+              {{"identity", log::Hex(identity)}});
     return env::RemoveTree(files_, used);
   }
 
- private:
-  // Where a group's log begins, and its first commands.
-  struct Log {
-    raft::EntryId base;
-    std::vector<std::string> commands = {};
-  };
-
-  Status Empty(const member::LogFolderContents& log) {
-    if (!files_.Exists(EmptiedFile(stage_))) {
-      for (const std::string& old : {StoreFolder(folder_, kFirstGroup), GroupsFolder(folder_)}) {
-        if (Status s = env::RemoveTree(files_, old); !s.ok()) return s;
-      }
-      if (Status s = files_.SyncDirectory(member_); !s.ok()) return s;
-      if (Status s = env::ReplaceFile(files_, EmptiedFile(stage_), ""); !s.ok()) return s;
+  Status Empty() {
+    // Without its disk, the old log would come back later.
+    const auto log = member::InspectLogFolder(files_, LogFolder(folder_));
+    if (!log.ok()) return log.status();
+    const bool emptied = files_.Exists(EmptiedFile(stage_));
+    if (!log->exists || (!log->has_log() && !emptied))
+      return {StatusCode::kFailedPrecondition, "no log is in " + LogFolder(folder_)};
+    if (emptied) return OkStatus();
+    for (const std::string& old : {StoreFolder(folder_, kFirstGroup), GroupsFolder(folder_)}) {
+      if (Status s = env::RemoveTree(files_, old); !s.ok()) return s;
     }
-    for (const std::string& name : log.files) {
-      if (Status s = files_.Remove(LogFolder(folder_) + "/" + name); !s.ok()) return s;
-    }
-    return files_.SyncDirectory(LogFolder(folder_));
+    if (Status s = files_.SyncDirectory(member_); !s.ok()) return s;
+    return env::ReplaceFile(files_, EmptiedFile(stage_), "");
   }
 
   Status Rejoin() {
@@ -126,50 +116,44 @@ class Switching {
     if (!map) return {StatusCode::kDataLoss, PlanFile(stage_) + " has no map of stores"};
     if (Status s = files_.CreateDirectories(GroupsFolder(folder_)); !s.ok()) return s;
     if (Status s = TakeStore(member::FirstRecord()); !s.ok()) return s;
+    std::string replace;
     command::Encode(command::Kind::kStoreMap, placement::EncodeMapCommand(placement::Replace{*map}),
-                    &logs_.at(kFirstGroup).commands.emplace_back());
+                    &replace);
+    next_.logs.front().Add(replace);
     for (const auto& [group, store] : map->all()) {
-      if (!store.IsHolder(own_.self) || store.kind == placement::kShardedKind) continue;
+      if (!store.IsHolder(writer_.identity().self) || store.kind == placement::kShardedKind)
+        continue;
       if (Status s = TakeStore(store); !s.ok()) return s;
     }
-    for (const std::string& folder : {GroupsFolder(folder_), member_}) {
-      if (Status s = files_.SyncDirectory(folder); !s.ok()) return s;
-    }
-    // The catalog says that no copy has promised anything before.
-    const Status noted = member::WriteCatalog(files_, GroupsFolder(folder_), {*map, {}, false});
-    return noted.ok() ? BeginLog() : noted;
+    next_.catalog.emplace().map = *map;  // it says that no copy has promised anything before
+    return OkStatus();
   }
 
-  Result<std::unique_ptr<mvcc::SortedFiles>> OpenSet(GroupId group) {
-    const auto home = mvcc::FilesHome::Open(files_, StoreFolder(folder_, group));
-    if (!home.ok()) return home.status();
-    auto set = folder_.files.open(files_, home->current());
-    const Status named = set.ok() ? files_.SyncDirectory(StoreFolder(folder_, group)) : OkStatus();
-    if (!named.ok()) return named;
-    return set;
+  datadir::LogStart& BeginLog(GroupId group, raft::EntryId applied) {
+    datadir::LogStart& log = next_.logs.emplace_back(datadir::LogStart::After(group, applied));
+    log.term = plan_.term;
+    return log;
   }
 
   Status TakeStore(const placement::StoreRecord& store) {
     const std::string staged = StagedFolder(stage_, store), own = StoreFolder(folder_, store.group);
     if (Status s = files_.Exists(own) ? OkStatus() : files_.Rename(staged, own); !s.ok()) return s;
-    const auto set = OpenSet(store.group);
+    const auto set = writer_.OpenStore(store.group);
     if (!set.ok()) return set.status();
     const Result<mvcc::DurablePoint> point = Adapt(store, **set);
     if (!point.ok()) return point.status();
-    Log& log = logs_[store.group] = {point->applied};
+    datadir::LogStart& log = BeginLog(store.group, point->applied);
     if (store.kind == objects::kStoreName) {
-      log.commands.push_back(objects::follow::Encode(
+      log.Add(objects::follow::Encode(
           objects::follow::End{plan_.takeovers * static_cast<uint64_t>(kSkippedNumbers)}));
     }
-    if (parts_.commands.contains(store.kind))
-      log.commands.push_back(parts_.commands.at(store.kind));
+    if (parts_.commands.contains(store.kind)) log.Add(parts_.commands.at(store.kind));
     if (!store.is_shard()) return OkStatus();
-    logs_[store.owner] = {point->applied};
+    BeginLog(store.owner, point->applied);
     if (Status s = env::RemoveTree(files_, StoreFolder(folder_, store.owner)); !s.ok()) return s;
-    const auto root = OpenSet(store.owner);
+    const auto root = writer_.OpenStore(store.owner);
     if (!root.ok()) return root.status();
-    if (Status s = etcd::restore::CopyWithoutKeys(**set, **root); !s.ok()) return s;
-    return plan_.skips ? apply::MarkSkipDue(**root) : OkStatus();
+    return etcd::restore::CopyWithoutKeys(**set, **root, plan_.skips);
   }
 
   // One batch makes a staged store a group's state. It removes the label, so it counts only once.
@@ -249,53 +233,13 @@ class Switching {
     return point;
   }
 
-  Status BeginLog() {
-    const std::string folder = LogFolder(folder_);
-    if (Status s = member::ForgetRejoin(files_, folder); !s.ok()) return s;
-    own_.log = wal::DrawLogId(parts_.env.executor.random());
-    if (Status s = datadir::WriteIdentity(files_, folder_.data_dir, own_); !s.ok()) return s;
-    wal::Options options;
-    options.directory = folder;
-    options.log_id = *own_.log;
-    options.segment_bytes = folder_.segment_bytes;
-    auto log = wal::Wal::Open(parts_.env, options);
-    if (!log.ok()) return log.status();
-    Status outcome;
-    size_t open = logs_.size();
-    BytesArena arena(0);
-    for (const auto& [group, begun] : logs_) {
-      wal::Write write;
-      write.group = group;
-      write.reset = begun.base;
-      LogIndex last = begun.base.index;
-      for (const std::string& command : begun.commands) {
-        last = last.Next();
-        write.entries.push_back(
-            {plan_.term, last, raft::EntryType::kNormal, replica::TagCommand(arena, {}, command)});
-      }
-      write.hard_state = raft::HardState{plan_.term, kNobody, last};
-      (*log)->Append(std::move(write), [&](const Status& written) {
-        if (outcome.ok()) outcome = written;
-        if (--open == 0) parts_.stop();
-      });
-    }
-    parts_.run();
-    return outcome;
-  }
-
-  Status RecordIdentity(uint64_t identity) {
-    membership::LineageFile lineage(parts_.env, member_);
-    if (Status s = lineage.Load(); !s.ok()) return s;
-    return lineage.Record({.identity = identity, .settled = true, .format = lineage.get().format});
-  }
-
   const SwitchParts& parts_;
   env::FileSystem& files_;
   const datadir::OfflineFolder& folder_;
   const std::string member_, stage_;
-  datadir::Identity own_;
+  datadir::FolderWriter writer_;
   SwitchPlan plan_;
-  std::map<GroupId, Log> logs_;
+  datadir::FolderPlan next_;
 };
 
 }  // namespace
@@ -318,6 +262,14 @@ bool IsSwitchOrdered(env::FileSystem& files, const std::string& data_dir) {
   return files.Exists(OrderFile(StageFolder(data_dir)));
 }
 
-Status Switch(const SwitchParts& parts) { return Switching(parts).Run(); }
+Status Switch(const SwitchParts& parts) {
+  auto found = datadir::ReadIdentity(parts.env.files, parts.folder.data_dir);
+  if (!found.ok()) return found.status();
+  Switching switching(parts, std::move(found->identity));
+  env::Routine<Status> work = switching.Run();
+  work.Start([&parts] { parts.env.executor.Post(parts.stop); });
+  parts.run();
+  return work.result();
+}
 
 }  // namespace cairn::standby

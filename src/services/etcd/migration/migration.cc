@@ -54,17 +54,16 @@ class Attempt {
         member_(dialer.env(), options.folder, options.identity) {}
 
   Result<restore::MemberSummary> Run() {
-    const Status status = MakeMember();
-    if (status.ok()) return member_.summary();
-    member_.Abandon();
-    return status;
+    Result<restore::MemberSummary> made = MakeMember();
+    if (!made.ok()) member_.Abandon();
+    return made;
   }
 
  private:
-  Status MakeMember() {
+  Result<restore::MemberSummary> MakeMember() {
     if (Status s = member_.Check(); !s.ok()) return s;
     if (Status s = has_local() ? TakeFirstReading() : OkStatus(); !s.ok()) return s;
-    if (Status s = Await<Status>(loop_, [&](auto done) { member_.Begin(done); }); !s.ok()) return s;
+    if (Status s = member_.Begin(); !s.ok()) return s;
     if (Status s = LoadSnapshot(); !s.ok()) return s;
     if (Status s = IsFrozen(records_.alarms) ? OkStatus() : Follow(); !s.ok()) return s;
 
@@ -74,7 +73,10 @@ class Attempt {
     // Release 0.5.0 made another state of the same users, which never closes the cluster.
     const std::string origin = std::to_string(source_.cluster()) + Fingerprint(records_, *point) +
                                (records_.has_auth() ? ",closes" : "");
-    return Await<Status>(loop_, [&](auto done) { member_.Finish(records_, *point, origin, done); });
+    const ClusterId cluster = datadir::ClusterWithData(options_.identity.cluster, origin);
+    auto finishing = member_.Finish(records_, *point, cluster, /*skips=*/false);
+    Await<bool>(loop_, [&](auto done) { finishing.Start([done] { done(true); }); });
+    return finishing.result();
   }
 
   // ---- Snapshots

@@ -22,7 +22,7 @@
 namespace cairn::etcd::migration {
 
 struct Options {
-  datadir::Identity identity;  // as for datadir::NewMember
+  datadir::Identity identity;  // as for restore::FilledMember
   datadir::OfflineFolder folder;
   // The data directory of any member of etcd. Empty: the last step needs a second snapshot.
   std::string etcd_data_dir;

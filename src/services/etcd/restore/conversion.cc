@@ -13,8 +13,8 @@
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/datadir/folder_writer.h"
 #include "src/cluster/datadir/identity.h"
-#include "src/cluster/member/log_folder.h"
 #include "src/replication/wal/segment_files.h"
 #include "src/services/etcd/backup/records.h"
 #include "src/services/etcd/restore/backup_file.h"
@@ -87,25 +87,24 @@ class Conversion {
     if (Status s = Discard(); !s.ok()) return End(Explain(s));
     log::Info("converting the data directory that etcd's snapshot restore wrote",
               {{"data-dir", config_.data_dir}});
+    if (Status s = JoinTheOthers(); !s.ok()) return End(Explain(s));
     datadir::RestoreOptions options;
     options.backup = DatabasePath();
     options.check_hash = false;  // the tool has checked the hash, and cut it off
     options.identity = identity_;
+    options.keeps_cluster_id = true;
     options.folder = folder_;
     options.folder.data_dir = work_;
     options.folder.wal_dir = LogIsElsewhere() ? config_.wal_dir : "";
-    restoring_ = Restore(env_, std::move(options), [this](Result<Restored> made) {
-      // The restore holds its folder until this call is over.
-      env_.executor.Post(
-          lifetime_.Guard([this, outcome = std::move(made)] { OnRestored(outcome); }));
-    });
+    restoring_ = Restore(env_, std::move(options),
+                         [this](const Result<Restored>& made) { OnRestored(made); });
   }
 
   void OnRestored(const Result<Restored>& made) {
     restoring_.reset();
-    if (Status s = made.ok() ? JoinTheOthers(made->identity) : made.status(); !s.ok()) {
+    if (!made.ok()) {
       (void)Discard();  // frees the disk; the next start tries again
-      return End(Explain(s));
+      return End(Explain(made.status()));
     }
     if (Status s = Move(member_, work_ + "/etcd"); !s.ok()) return End(Explain(s));
     if (Status s = PutInPlace(); !s.ok()) return End(s);
@@ -213,23 +212,18 @@ class Conversion {
   Status RemoveLog(std::optional<uint64_t> id) {
     const auto head = wal::ReadIdentity(files(), config_.wal_dir);
     if (!head.ok() || !*head || id != (*head)->prefix.log_id) return head.status();
-    const auto contents = member::InspectLogFolder(files(), config_.wal_dir);
-    if (!contents.ok()) return contents.status();
-    for (const std::string& name : contents->files) {
-      if (Status s = RemoveDurably(config_.wal_dir + "/" + name); !s.ok()) return s;
-    }
-    return OkStatus();
+    return datadir::RemoveLogFiles(files(), config_.wal_dir);
   }
 
   // Members that were restored from the same backup get the same cluster id, and no others do.
-  Status JoinTheOthers(datadir::Identity made) {
-    if (made.first_members.size() == 1) return OkStatus();
+  Status JoinTheOthers() {
+    if (identity_.first_members.size() == 1) return OkStatus();
     const auto backup = BackupFile::Open(files(), DatabasePath(), /*check_hash=*/false);
     if (!backup.ok()) return backup.status();
     const Result<uint64_t> hash = HashOfContents(backup->database());
     if (!hash.ok()) return backup->Explain(hash.status());
-    made.cluster = ClusterId(identity_.cluster.value ^ *hash);
-    return datadir::WriteIdentity(files(), work_, made);
+    identity_.cluster.value ^= *hash;
+    return OkStatus();
   }
 
   // Steps 3 and 4. Without etcd's files in `work_`, either step 4 was nearly done, or the operator

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "src/cluster/apply/skip.h"
+#include "src/services/etcd/restore/close_store.h"
+
 namespace cairn::etcd::restore {
 namespace {
 
@@ -13,39 +16,48 @@ std::string Count(size_t n, std::string_view what) {
 
 FilledMember::FilledMember(env::Env env, const datadir::OfflineFolder& folder,
                            datadir::Identity identity)
-    : random_(env.executor.random()),
-      memory_(folder.memory),
-      member_(env, folder, std::move(identity)) {}
+    : executor_(env.executor), folder_(folder), writer_(env, folder, std::move(identity)) {}
 
-void FilledMember::Begin(Done done) {
-  member_.Begin([this, tell = std::move(done)](const Status& status) mutable {
-    if (status.ok()) history_.emplace(member_.files(), memory_, random_.Next());
-    tell(status);
-  });
+Status FilledMember::Begin() {
+  if (Status s = writer_.BeginNew(); !s.ok()) return s;
+  auto files = writer_.OpenStore(folder_.group);
+  if (!files.ok()) return files.status();
+  files_ = *std::move(files);
+  history_.emplace(*files_, folder_.memory, executor_.random().Next());
+  return OkStatus();
 }
 
-void FilledMember::Finish(const BackupRecords& records, const mvcc::DurablePoint& point,
-                          std::string_view origin, Done done) {
-  summary_.point = point;
-  summary_.leases = records.leases.size();
-  summary_.users = records.users.size();
-  summary_.roles = records.roles.size();
-  summary_.alarms = records.alarms.size();
-  summary_.authentication = records.auth.enabled;
-  summary_.warnings = WarningsAbout(records);
-  member_.Finish([&](mvcc::Store& store) { WriteRecords(records, history_->leased_keys(), store); },
-                 {}, origin,
-                 [this, tell = std::move(done)](const Status& status) mutable {
-                   summary_.data_dir = member_.made().data_dir;
-                   summary_.identity = member_.made().identity;
-                   tell(status);
-                 });
+env::Routine<Result<MemberSummary>> FilledMember::Finish(const BackupRecords& records,
+                                                         mvcc::DurablePoint point,
+                                                         ClusterId cluster, bool skips) {
+  if (Status s = skips ? apply::MarkSkipDue(*files_) : OkStatus(); !s.ok()) co_return s;
+  auto store = mvcc::Store::Open(executor_, std::move(files_), {});
+  if (!store.ok()) co_return store.status();
+  WriteRecords(records, history_->leased_keys(), **store);
   history_.reset();
+  datadir::FolderPlan plan{.cluster = cluster, .skips = skips};
+  plan.logs.push_back(datadir::LogStart::After(folder_.group, (*store)->applied()));
+  Status written = co_await FlushAndClose(executor_, *std::move(store));
+  if (written.ok()) written = co_await writer_.Finish(plan);
+  if (!written.ok()) co_return written;
+
+  MemberSummary summary;
+  summary.data_dir = folder_.data_dir;
+  summary.identity = writer_.identity();
+  summary.point = point;
+  summary.leases = records.leases.size();
+  summary.users = records.users.size();
+  summary.roles = records.roles.size();
+  summary.alarms = records.alarms.size();
+  summary.authentication = records.auth.enabled;
+  summary.warnings = WarningsAbout(records);
+  co_return summary;
 }
 
 void FilledMember::Abandon() {
   history_.reset();
-  member_.Abandon();
+  files_.reset();
+  writer_.Abandon();
 }
 
 std::string Describe(const MemberSummary& member) {

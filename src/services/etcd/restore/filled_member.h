@@ -4,11 +4,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
+#include "src/cluster/datadir/folder_writer.h"
 #include "src/cluster/datadir/new_member.h"
 #include "src/services/etcd/restore/backup_history.h"
 #include "src/services/etcd/restore/backup_records.h"
@@ -27,28 +28,25 @@ std::string Describe(const MemberSummary& member);
 // Call Begin, fill history(), and call Finish. After any error, call Abandon.
 class FilledMember {
  public:
-  using Done = datadir::NewMember::Done;
-
+  // `identity`: who the member would be at a first start without data.
   FilledMember(env::Env env, const datadir::OfflineFolder& folder, datadir::Identity identity);
 
-  Status Check() { return member_.Check(); }
-  void Begin(Done done);
-  // These are valid from the end of Begin until Finish.
+  Status Check() { return writer_.CheckNew(); }
+  Status Begin();
+  // These are valid from Begin until Finish.
   History& history() { return *history_; }
-  mvcc::SortedFiles& files() { return member_.files(); }
-  std::string ScratchPath() const { return member_.ScratchPath(); }
-  // `point` comes from History::Finish.
-  void Finish(const BackupRecords& records, const mvcc::DurablePoint& point,
-              std::string_view origin, Done done);
-  const MemberSummary& summary() const { return summary_; }  // after Finish
+  std::string ScratchPath() const { return writer_.ScratchPath(); }
+  // `point` comes from History::Finish. `skips`: as in datadir::RestoreOptions.
+  env::Routine<Result<MemberSummary>> Finish(const BackupRecords& records, mvcc::DurablePoint point,
+                                             ClusterId cluster, bool skips);
   void Abandon();
 
  private:
-  Random& random_;
-  const uint64_t memory_;
-  datadir::NewMember member_;
-  std::optional<History> history_;  // uses the files of `member_`
-  MemberSummary summary_;
+  env::Executor& executor_;
+  const datadir::OfflineFolder folder_;
+  datadir::FolderWriter writer_;
+  std::unique_ptr<mvcc::SortedFiles> files_;  // until the store owns them
+  std::optional<History> history_;            // uses `files_`
 };
 
 }  // namespace cairn::etcd::restore

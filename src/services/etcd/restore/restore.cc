@@ -1,11 +1,10 @@
 #include "src/services/etcd/restore/restore.h"
 
-#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "src/base/quoted.h"
-#include "src/cluster/apply/skip.h"
+#include "src/cluster/datadir/start_work.h"
 #include "src/services/etcd/restore/backup_file.h"
 #include "src/services/etcd/restore/freezer.h"
 
@@ -15,70 +14,45 @@ namespace {
 // Must change whenever a program makes another state of the same backup.
 constexpr std::string_view kOriginSalt = "cairn: a restored state whose users close the cluster";
 
-class Restoring : public std::enable_shared_from_this<Restoring> {
- public:
-  Restoring(env::Env env, datadir::RestoreOptions options, RestoreDone done)
-      : env_(env),
-        options_(std::move(options)),
-        member_(env, options_.folder, options_.identity),
-        done_(std::move(done)) {}
+Result<ClusterId> RestoredCluster(const BackupFile& backup,
+                                  const datadir::RestoreOptions& options) {
+  if (options.keeps_cluster_id) return options.identity.cluster;
+  const auto hash = backup.Hash(kOriginSalt);
+  if (!hash.ok()) return hash.status();
+  return datadir::ClusterWithData(
+      options.identity.cluster,
+      *hash + std::to_string(options.bump_revision) + (options.skips ? ",skips" : ""));
+}
 
-  void Start() {
-    if (Status s = ReadBackup(); !s.ok()) return Finish(s);
-    member_.Begin([this](const Status& begun) {
-      if (Status s = begun.ok() ? WriteState() : begun; !s.ok()) Finish(s);
-    });
-  }
+env::Routine<Result<Restored>> FillFromBackup(env::FileSystem& files,
+                                              const datadir::RestoreOptions& options,
+                                              FilledMember& member) {
+  if (Status s = member.Check(); !s.ok()) co_return s;
+  const auto backup = BackupFile::Open(files, options.backup, options.check_hash);
+  if (!backup.ok()) co_return backup.status();
+  auto records = ReadBackupRecords(backup->database());
+  if (!records.ok()) co_return backup->Explain(records.status());
+  const bool was_frozen = DropFreeze(&records->alarms);
+  const Result<ClusterId> cluster = RestoredCluster(*backup, options);
+  if (!cluster.ok()) co_return cluster.status();
 
- private:
-  // Before anything is written.
-  Status ReadBackup() {
-    if (Status s = member_.Check(); !s.ok()) return s;
-    auto backup = BackupFile::Open(env_.files, options_.backup, options_.check_hash);
-    if (!backup.ok()) return backup.status();
-    backup_.emplace(*std::move(backup));
-    auto records = ReadBackupRecords(backup_->database());
-    if (!records.ok()) return backup_->Explain(records.status());
-    records_ = *std::move(records);
-    was_frozen_ = DropFreeze(&records_.alarms);
-    const auto hash = backup_->Hash(kOriginSalt);
-    if (hash.ok())
-      origin_ = *hash + std::to_string(options_.bump_revision) + (options_.skips ? ",skips" : "");
-    return hash.status();
-  }
+  if (Status s = member.Begin(); !s.ok()) co_return s;
+  if (Status s = member.history().Load(backup->database(), records->compacted_revision); !s.ok())
+    co_return backup->Explain(s);
+  const auto point = member.history().Finish(*records, options.bump_revision);
+  if (!point.ok()) co_return backup->Explain(point.status());
+  const auto made = co_await member.Finish(*records, *point, *cluster, options.skips);
+  if (!made.ok()) co_return made.status();
+  const Restored restored{*made, options.backup, was_frozen};
+  co_return restored;
+}
 
-  Status WriteState() {
-    History& history = member_.history();
-    if (Status s = history.Load(backup_->database(), records_.compacted_revision); !s.ok()) {
-      return backup_->Explain(s);
-    }
-    const auto point = history.Finish(records_, options_.bump_revision);
-    if (!point.ok()) return backup_->Explain(point.status());
-    if (Status s = options_.skips ? apply::MarkSkipDue(member_.files()) : OkStatus(); !s.ok())
-      return s;
-    member_.Finish(records_, *point, origin_, [this](const Status& status) { Finish(status); });
-    return OkStatus();
-  }
-
-  void Finish(Status status) {
-    if (!status.ok()) member_.Abandon();
-    env_.executor.Post([weak = weak_from_this(), status = std::move(status)] {
-      const auto self = weak.lock();
-      if (self == nullptr) return;
-      if (!status.ok()) return self->done_(status);
-      self->done_(Restored{self->member_.summary(), self->options_.backup, self->was_frozen_});
-    });
-  }
-
-  env::Env env_;
-  const datadir::RestoreOptions options_;
-  FilledMember member_;
-  RestoreDone done_;
-  std::optional<BackupFile> backup_;
-  BackupRecords records_;
-  bool was_frozen_ = false;
-  std::string origin_;
-};
+env::Routine<Result<Restored>> RestoreOrAbandon(env::Env env, datadir::RestoreOptions options) {
+  FilledMember member(env, options.folder, options.identity);
+  Result<Restored> restored = co_await FillFromBackup(env.files, options, member);
+  if (!restored.ok()) member.Abandon();
+  co_return restored;
+}
 
 }  // namespace
 
@@ -94,9 +68,8 @@ std::string Describe(const Restored& restored) {
 }
 
 std::shared_ptr<void> Restore(env::Env env, datadir::RestoreOptions options, RestoreDone done) {
-  auto restoring = std::make_shared<Restoring>(env, std::move(options), std::move(done));
-  restoring->Start();
-  return restoring;
+  return datadir::StartWork(env.executor, RestoreOrAbandon(env, std::move(options)),
+                            std::move(done));
 }
 
 }  // namespace cairn::etcd::restore

@@ -140,8 +140,7 @@ struct Seeder::Job {
     const auto whole = kind.open_to_read(system, home->current());
     if (!whole.ok()) return whole.status();
     if (Status s = other.OpenFiles(system, kind); !s.ok()) return s;
-    if (Status s = CopyWithoutKeys(**whole, *other.files); !s.ok()) return s;
-    if (Status s = root_skips ? apply::MarkSkipDue(*other.files) : OkStatus(); !s.ok()) return s;
+    if (Status s = CopyWithoutKeys(**whole, *other.files, root_skips); !s.ok()) return s;
     other.files.reset();
     return other.PutInPlace(system, last);
   }

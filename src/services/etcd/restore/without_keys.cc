@@ -1,5 +1,6 @@
 #include "src/services/etcd/restore/without_keys.h"
 
+#include "src/cluster/apply/skip.h"
 #include "src/services/etcd/state/exported_requests.h"
 #include "src/store/alarm/alarms.h"
 #include "src/store/auth/records.h"
@@ -8,7 +9,7 @@
 
 namespace cairn::etcd::restore {
 
-Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to) {
+Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to, bool skips) {
   constexpr mvcc::Family kSystem = mvcc::Family::kSystem;
   const auto found = mvcc::ReadDurablePoint(from);
   if (!found.ok()) return found.status();
@@ -36,7 +37,8 @@ Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to) {
     }
   }
   if (Status s = cursor->status(); !s.ok()) return s;
-  return batch->Commit();
+  if (Status s = batch->Commit(); !s.ok() || !skips) return s;
+  return apply::MarkSkipDue(to);
 }
 
 }  // namespace cairn::etcd::restore

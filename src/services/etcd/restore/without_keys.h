@@ -9,6 +9,7 @@
 namespace cairn::etcd::restore {
 
 // Fills the empty `to`. It gets the revisions and the last entry of `from`. The call blocks.
-Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to);
+// `skips`: it is marked for a skip (src/cluster/apply/skip.h).
+Status CopyWithoutKeys(mvcc::SortedFiles& from, mvcc::SortedFiles& to, bool skips);
 
 }  // namespace cairn::etcd::restore
