@@ -494,25 +494,6 @@ TEST_F(BackupTest, ABackupWhoseMasterKeyIsLostSaysSoAndPushesOutNoOther) {
   EXPECT_EQ(CheckAll().sound.size(), 1u);
 }
 
-TEST_F(BackupTest, DamageIsAlsoMarkedForOlderProgramsWhileTheyMaySave) {
-  cluster_.identity = 0;
-  ASSERT_EQ(files_.erase(PackFile({BackUp()->id.run, 0})), 1u);
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_THAT(CheckAll().damaged, ElementsAre("1"));
-    EXPECT_EQ(Marks::Read(**Open())->distrusted, 1u);
-    ASSERT_TRUE(BackUp().ok());
-  }
-}
-
-TEST_F(BackupTest, AScheduleWithoutAnIdentityReportsBackupsThatPileUp) {
-  cluster_.identity = 0;
-  cluster_.data = {};
-  for (size_t i = 0; i <= kMostOverdueBackups; ++i) ASSERT_EQ(BackUpBySchedule(), OkStatus());
-  EXPECT_THAT(BackUpBySchedule().message(), HasSubstr("cairn repository prune"));
-  ASSERT_EQ(Prune("last=1"), OkStatus());
-  EXPECT_EQ(BackUpBySchedule(), OkStatus());
-}
-
 TEST_F(BackupTest, TheClockOfAnotherClusterEndsNoPinAndNoRunningBackup) {
   Manifest running = *BackUp();
   const BackupId pinned = std::exchange(running.id, BackupId{2, 2});

@@ -47,9 +47,8 @@ class TeamCluster final : public Cluster {
     CHECK(list.ParseFromString(request));
     blockspb::ListReply reply;
     reply.set_last_extent(UINT32_MAX);
-    reply.set_filtered(filters && !list.only().empty());
     const auto& blocks = fake.data.blocks;
-    if (reply.filtered()) {
+    if (!list.only().empty()) {
       for (const uint64_t number : list.only()) Describe(number, list, &reply);
     } else {
       auto next = blocks.lower_bound(list.from());
@@ -76,7 +75,6 @@ class TeamCluster final : public Cluster {
   const Repository* repository = nullptr;
   Team its_team;
   std::string broken;
-  bool filters = true;
   std::set<uint64_t> done;  // these lack nothing
   std::vector<uint32_t> kept;
   std::atomic<uint64_t> listed = 0, helped = 0, refilled = 0, copied = 0;
@@ -217,15 +215,9 @@ TEST_F(BlockSaverTest, ExtentsAfterTheHoldAndThoseWithGapsAreListedAgain) {
   ExpectExactlyTheBlocks();
 }
 
-TEST_F(BlockSaverTest, AnOlderMemberOrADamagedTreeMakesItListAll) {
+TEST_F(BlockSaverTest, ADamagedTreeMakesItListAll) {
   for (uint64_t extent = 1; extent <= 5; ++extent) AddBlocks(extent, 0, 2);
   Save({}, 5);
-  cluster_.filters = false;
-  blocks_.erase(2);
-  AddBlocks(4, 2, 3);
-  Save({2, 4}, 5);
-  ExpectExactlyTheBlocks();
-  cluster_.filters = true;
   files_.erase(PackFile(last_.windows.root.blob.pack));
   Save({}, 5);
   ExpectExactlyTheBlocks();

@@ -394,8 +394,7 @@ Status MergeLinks(NewPacks& packs, BlobReader& blobs, absl::FunctionRef<Status()
   return OkStatus();
 }
 
-// A link is a further store of the same name, without a description. The last tree has the stamp. So
-// programs of 0.4.0 keep all packs, and never take a base for the whole store.
+// A link is a further store of the same name, without a description. The last tree has the stamp.
 std::string EncodeManifest(Manifest manifest) {
   for (const SavedStore& store : std::exchange(manifest.stores, {})) {
     manifest.stores.push_back({store.name, store.description, {}, store.bytes, store.tree});

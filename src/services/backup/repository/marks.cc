@@ -73,8 +73,6 @@ std::string DamageMark(PackId pack) {
   return absl::StrFormat("backups/damaged-%016x-%08x", pack.run, pack.number);
 }
 
-std::string DistrustMark(uint64_t number) { return "backups/distrusted-" + std::to_string(number); }
-
 std::string FullMark(BackupId id) { return FileOf(id, kDone) + ".full"; }
 
 Status SetMark(const Repository& repository, const std::string& mark) {

@@ -30,13 +30,12 @@ struct Marks {
   std::vector<Pin> pins;
   std::set<PackId> damaged;  // no new backup uses these
   std::set<BackupId> full;   // made with --full, and no later backup builds on them yet
-  uint64_t distrusted = 0;   // by or for 0.4.0: there is damage somewhere up to this backup
+  uint64_t distrusted = 0;   // set before 0.6.0: there is damage somewhere up to this backup
 };
 
 // The names of marks.
 std::string PinMark(const Pin& pin);
 std::string DamageMark(PackId pack);
-std::string DistrustMark(uint64_t number);
 std::string FullMark(BackupId id);
 
 Status SetMark(const Repository& repository, const std::string& mark);

@@ -105,7 +105,7 @@ struct Manifest {
   uint64_t bytes = 0;          // of all data, before compression
   uint64_t added_bytes = 0;    // of its own packs
 
-  // Copies of fields of `head`. They are stored there, where programs of 0.4.0 skip them.
+  // Copies of fields of `head`. They are stored only there.
   uint64_t identity = 0;
   bool upgraded = false;
   uint64_t every_seconds = 0;

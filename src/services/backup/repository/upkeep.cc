@@ -178,26 +178,8 @@ Result<Damage> CheckForDamage(const Repository& repository, const std::vector<Ma
   return found;
 }
 
-// Programs of 0.4.0 ignore the marks of packs. Without the mark that they know, they would build on
-// the damage, and prune the sound backups.
-Status MaybeDistrust(const Repository& repository) {
-  const Result<Contents> contents = repository.List();
-  if (!contents.ok()) return contents.status();
-  for (const auto& [id, stages] : *contents) {
-    const Result<Manifest> newest = repository.Read(id, stages);
-    if (newest.status().code() == StatusCode::kUnavailable) return newest.status();
-    if (!newest.ok()) continue;
-    if (newest->identity != 0) break;
-    return SetMark(repository, DistrustMark(contents->begin()->first.number));
-  }
-  return OkStatus();
-}
-
 // Sets `news` to the error of a pack that had no mark yet.
 Status MarkDamage(const Repository& repository, const Damage& found, Marks* marks, Status* news) {
-  const auto is_marked = [&](const auto& each) { return marks->damaged.contains(each.first); };
-  if (std::ranges::all_of(found, is_marked)) return OkStatus();
-  if (Status s = MaybeDistrust(repository); !s.ok()) return s;
   for (const auto& [pack, error] : found) {
     if (!marks->damaged.insert(pack).second) continue;
     if (Status s = SetMark(repository, DamageMark(pack)); !s.ok()) return s;

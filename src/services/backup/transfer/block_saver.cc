@@ -122,7 +122,6 @@ Status BlockSaver::Run(const WindowScope& scope, uint64_t last_extent, Manifest*
   number_ = made->id.number;
   without_ = scope.without;
   Status status = scope.suspect ? OkStatus() : Update(scope);
-  if (status.code() == StatusCode::kUnimplemented) status = Update({});
   if (scope.suspect || status.code() == StatusCode::kDataLoss) {
     status = Edit(EditMode::kSalvage);
     if (status.ok()) status = Update({});
@@ -147,7 +146,6 @@ Status BlockSaver::Run(const WindowScope& scope, uint64_t last_extent, Manifest*
   return OkStatus();
 }
 
-// Unimplemented: the member cannot list single extents.
 Status BlockSaver::Update(const WindowScope& scope) {
   open_.clear();
   threads_.clear();
@@ -170,7 +168,6 @@ Status BlockSaver::UpdateChanged(const std::vector<uint64_t>& changed) {
     *request.mutable_without() = without_;
     const auto page = cluster_.Ask(frontend::kListBlocksCall, request);
     if (!page.ok()) return page.status();
-    if (!page->filtered()) return {StatusCode::kUnimplemented, "the member lists all extents"};
     if (page->next() != 0 && page->next() <= *next)
       return {StatusCode::kInternal, "the member's answer is malformed"};
     if (Status s = AddExtents(*page); !s.ok()) return s;

@@ -53,12 +53,7 @@ Status Caretaker::Prune(const Repository& repository, const cairnpb::BackupPlan&
   if (Status s = identity == 0 ? OkStatus() : RemoveUnpinned(repository, *expired).status();
       !s.ok())
     return s;
-  const Status swept = Sweep(repository).status();
-  if (!swept.ok() || identity != 0 || expired->size() <= kMostOverdueBackups) return swept;
-  return {StatusCode::kFailedPrecondition,
-          std::to_string(expired->size()) +
-              " backups are overdue, because the schedule prunes none before format version 6; "
-              "finish the upgrade, and run `cairn repository prune`"};
+  return Sweep(repository).status();
 }
 
 // The slice is the share of a round that has passed since the last one.

@@ -11,10 +11,6 @@
 
 namespace cairn::backup {
 
-// A cluster without an identity prunes nothing. Its schedule reports that beyond this many overdue
-// backups, so that an ordinary rolling upgrade stays healthy.
-inline constexpr size_t kMostOverdueBackups = 30;
-
 class Caretaker {
  public:
   explicit Caretaker(Schedule::Options options) : options_(std::move(options)) {}

@@ -15,7 +15,6 @@ namespace {
 
 // A member that takes longer for a window is no help.
 constexpr env::Duration kHelperTimeout = env::seconds(20);
-constexpr version::Version kBackupHelpers = version::kSixth;
 
 }  // namespace
 
@@ -81,9 +80,6 @@ Result<blockspb::SaveReply> OwnCluster::SaveAt(const std::string& member,
 
 void OwnCluster::SendSave(NodeId to, const blockspb::SaveRequest& request,
                           Answer<blockspb::SaveReply> answer) {
-  // Members of earlier releases would not answer.
-  if (!host_.group().versions().Allows(kBackupHelpers))
-    return answer(Status(StatusCode::kUnimplemented, "this needs format version 6"));
   if (!saves_) saves_.emplace(executor_, host_.sender(), kSaveWindow);
   host_.SetFrameHandler(kSaveWindow.answer_kind, kSaveWindow.answer_kind,
                         [this](NodeId from, uint8_t kind, const SharedBytes& payload) {
