@@ -330,9 +330,6 @@ env::Routine<> SubmitJob(s3::Call& call, const ApiOptions& options, std::string_
   if (!earlier.jobs().empty()) co_return ReplyWith(call, earlier);
   const Result<Spec> spec = SpecOfSubmission(submission);
   if (!spec.ok()) co_return ReplyWith(call, RefusalOf(spec.status()));
-  // A planner of 0.3 would leave out all files of a split but the first.
-  if (spec->combine_files && !earlier.fifth_format())
-    co_return ReplyWith(call, RefusalOf(Invalid("to combine files, upgrade every member first")));
   for (int tries = 1;; ++tries) {
     Submitter submitter(call, options, submission, *spec, bundle);
     const jobspb::Trouble trouble = co_await submitter.Submit();

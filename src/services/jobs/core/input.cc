@@ -43,9 +43,9 @@ class SplitBytesReader {
     if (CompressionOf(part.file.name) == Spec::Compression::kNone) return;
     if (MUTATION("jobs-packed-input-as-text")) return;
     if (!HasWholeFile()) {
-      context.Check({StatusCode::kUnimplemented,
-                     "a member of version 0.3 has split " + Quoted(part.file.name) +
-                         ", which is compressed; upgrade all members, and run the job again"});
+      context.Check({StatusCode::kUnimplemented, "a member of version 0.3 has split " +
+                                                     Quoted(part.file.name) +
+                                                     ", which is compressed; run the job again"});
     } else if (context.spec().input_format == Spec::InputFormat::kNLine) {
       context.Warn(Quoted(part.file.name) +
                    " is compressed, so NLineInputFormat gives all its lines to one map");

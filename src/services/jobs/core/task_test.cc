@@ -234,7 +234,7 @@ TEST_F(Tasks, ACompressedFileIsNeverSplitInSilence) {
   const TaskResult result =
       RunMap({Spec(), run_->disk, programs, run_->progress, job_.buffers},
              {{"a.lz4", packed.size()}, {0, 0, 5}, "a.lz4", 0, "m", "tmp", ""});
-  EXPECT_THAT(result.status.message(), HasSubstr("upgrade all members"));
+  EXPECT_THAT(result.status.message(), HasSubstr("run the job again"));
 }
 
 TEST_F(Tasks, RecordsThatKillTheMapperAreSkipped) {

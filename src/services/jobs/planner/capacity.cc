@@ -47,8 +47,7 @@ void WorkerCapacity::Add(const LiveAttempt& attempt, TaskTable& task_table) {
 }
 
 bool WorkerCapacity::CanRun(const PlannedJob& job, bool reduce) const {
-  return worker->beat.slots() > 0 && job.stage(reduce).memory_bytes <= memory &&
-         (!job.needs_budgets || worker->beat.memory_bytes() > 0);
+  return worker->beat.slots() > 0 && job.stage(reduce).memory_bytes <= memory;
 }
 
 uint64_t WorkerCapacity::DiskFor(const PlannedJob& job) const {

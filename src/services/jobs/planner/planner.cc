@@ -240,8 +240,8 @@ void Planner::AnswerInquiries() {
     Result<jobspb::Answer> answer =
         AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store, parts_.directory);
     if (answer.ok()) {
-      answer->set_fifth_format(parts_.versions != nullptr &&
-                               parts_.versions->Allows(version::kNewCatalogWrites));
+      // Without it, a gateway of 0.5.0 refuses to combine files.
+      answer->set_fifth_format(true);
       asked.answer(answer->SerializeAsString());
     } else {
       asked.answer(answer.status());

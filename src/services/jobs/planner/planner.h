@@ -12,7 +12,6 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/membership/majority_clock.h"
-#include "src/cluster/version/versions.h"
 #include "src/env/log_limit.h"
 #include "src/env/timer.h"
 #include "src/objects/catalog/records.h"
@@ -33,7 +32,6 @@ class Planner {
     std::function<void(std::string command, QueryAnswer done)> propose;
     const membership::MajorityClock& clock;
     const auth::Directory* directory = nullptr;
-    const version::Versions* versions = nullptr;
     std::function<bool()> may_delete_by_age = [] { return true; };
     uint64_t term = 1;  // in which it leads
   };

@@ -21,7 +21,6 @@ void LoadNeeds(objects::CatalogRecords& records, PlannedJob& job) {
   if (!spec.ok()) return;
   for (const bool reduce : {false, true})
     job.stage(reduce).wanted_memory = TaskMemory(*spec, reduce);
-  job.needs_budgets = spec->combine_files || spec->partitioner == Spec::Partitioner::kTotalOrder;
 }
 
 }  // namespace

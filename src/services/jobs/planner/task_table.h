@@ -67,11 +67,10 @@ struct PlannedJob {
   env::Time changed;                   // its record
   env::Time maps_closed;               // when the last open map got its result
 
-  bool needs_budgets = false;  // a worker of 0.3 cannot run it
-  bool cramped = false;        // disk has been short, so its reduces do not begin early
-  uint64_t claim = 0;          // the session of a worker whose memory is saved up for it
-  uint64_t yields_to = 0;      // a job that has got its room, and must end first
-  uint64_t evicted_from = 0;   // the session of a worker that must drop its files
+  bool cramped = false;       // disk has been short, so its reduces do not begin early
+  uint64_t claim = 0;         // the session of a worker whose memory is saved up for it
+  uint64_t yields_to = 0;     // a job that has got its room, and must end first
+  uint64_t evicted_from = 0;  // the session of a worker that must drop its files
   std::optional<env::Time> waits_since;
   std::string waits_for;  // as in JobInfo
 

@@ -85,10 +85,9 @@ class HostedPlanner::Copy {
     const auto may_delete = [this] {
       return objects::MayDeleteByAge(group_.store(), host_.cluster().id);
     };
-    planner_.emplace(
-        Planner::Parts{executor, group_.store(), propose, host_.UseClock(), &group_.directory(),
-                       &group_.versions(), may_delete, term_.value},
-        options_);
+    planner_.emplace(Planner::Parts{executor, group_.store(), propose, host_.UseClock(),
+                                    &group_.directory(), may_delete, term_.value},
+                     options_);
   }
 
   member::HostView& host_;

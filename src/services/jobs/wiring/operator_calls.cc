@@ -19,8 +19,6 @@ env::Routine<Result<jobspb::Answer>> AskPlanner(const member::StoreHandle& files
   const auto ask = [query = EncodeInquiry(inquiry), deadline](
                        member::StoreCopy& copy,
                        const member::StoreHandle::Done<std::string>& back) {
-    // Members of 0.3 know no operator of jobs, and would not apply such a kill.
-    if (Status s = copy.versions().Check(version::kJobOperators); !s.ok()) return back(s);
     copy.replica().AskLeader(query, deadline, back);
   };
   const env::Future<Result<std::string>> answered;
