@@ -113,19 +113,17 @@ Status NodeRenewal::Connect(const env::Address& member) {
       std::make_unique<http::GrpcClient>(env_, network_->Connect({address}), options, nullptr);
   poll_ = client_->AddMethod(pki::kEditionCall.path);
   check_in_ = client_->AddMethod(pki::kCheckInCall.path);
-  renew_ = client_->AddMethod(pki::kRenewCall.path);
   return OkStatus();
 }
 
 env::Routine<Status> NodeRenewal::Poll() {
   const Result<std::string> nothing = std::string();
   const Result<std::string> told = co_await Call(poll_, nothing);
-  const bool member_is_old = told.status().code() == StatusCode::kUnimplemented;
-  if (!told.ok() && !member_is_old) co_return told.status();
-  const auto current = told.ok() ? codec::Parse<pki::CurrentEdition>(*told) : std::nullopt;
+  if (!told.ok()) co_return told.status();
+  const auto current = codec::Parse<pki::CurrentEdition>(*told);
   if ((current && current->number > edition_) ||
       pki::IsRenewalDue(renewed_, UnixSeconds(), lifetime_)) {
-    const Status renewed = co_await Renew(member_is_old);
+    const Status renewed = co_await Renew();
     if (!renewed.ok()) co_return renewed;
   }
   if (confirmed_ == edition_) co_return OkStatus();
@@ -134,20 +132,10 @@ env::Routine<Status> NodeRenewal::Poll() {
   co_return noted.status();
 }
 
-env::Routine<Status> NodeRenewal::Renew(bool member_is_old) {
-  if (member_is_old && certified_) {
-    co_return Status(StatusCode::kPermissionDenied,
-                     "a member of 0.4.0 renews it only for the old address");
-  }
-  Reply reply = member_is_old ? Call(renew_, Read("peer.pem")) : CheckIn(0);
-  const Result<std::string> answer = co_await reply;
+env::Routine<Status> NodeRenewal::Renew() {
+  const Result<std::string> answer = co_await CheckIn(0);
   if (!answer.ok()) co_return answer.status();
-  pki::NodeUpdate update;
-  if (member_is_old) {
-    update.files = codec::Parse<pki::NodeFiles>(*answer).value_or(pki::NodeFiles());
-  } else {
-    update = codec::Parse<pki::NodeUpdate>(*answer).value_or(pki::NodeUpdate());
-  }
+  const pki::NodeUpdate update = codec::Parse<pki::NodeUpdate>(*answer).value_or(pki::NodeUpdate());
   const std::optional<tls::Signed> made =
       tls::ReadSigned(update.files.certificate, update.files.peer_authorities);
   if (!made) co_return Invalid("the member's answer is malformed");

@@ -33,7 +33,7 @@ class NodeRenewal final : private http::UnaryReceiver {
   Status Connect(const env::Address& member);
   // Polls, and does what is due.
   env::Routine<Status> Poll();
-  env::Routine<Status> Renew(bool member_is_old);
+  env::Routine<Status> Renew();
   Reply CheckIn(uint64_t uses);
   Reply Call(http::ClientMethod method, const Result<std::string>& request);
   void OnReply(uint64_t tag, const Status& status, std::string_view message) override;
@@ -52,7 +52,7 @@ class NodeRenewal final : private http::UnaryReceiver {
   env::LogLimit warnings_;
   std::unique_ptr<env::Network> network_;
   std::unique_ptr<http::GrpcClient> client_;
-  http::ClientMethod poll_, check_in_, renew_;
+  http::ClientMethod poll_, check_in_;
   std::function<void(Result<std::string>)> on_reply_;
   const std::unique_ptr<env::Worker> writer_;
   env::Routine<> running_ = Run();

@@ -51,7 +51,6 @@ void Fields(auto& io, Is<CheckAnswer> auto& v) {
 }
 
 // It needs a join token that is still unused. AlreadyExists: the name or the address is taken.
-// Members of 0.4.0 lack the call.
 inline constexpr frontend::Call<CheckRequest, CheckAnswer> kCheckCall{
     "/cairnpb.Join/Check", frontend::kWithToken, frontend::OnlyReads, frontend::kByAllMembers};
 

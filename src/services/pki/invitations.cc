@@ -149,6 +149,8 @@ class Admitter {
   }
 
   Reply<Admission> AdmitMember() {
+    if (applicant_.root_key.empty())
+      co_return NotAdmitted("this `cairn join` is older than 0.5.0; upgrade it");
     Result<Admission> admission = co_await parts_.InFolder(&Folder::Authorities);
     const FolderState state = co_await parts_.InFolder(&Folder::State);
     if (!admission.ok()) co_return admission.status();
@@ -166,11 +168,8 @@ class Admitter {
     const Result<trust::Record> admitted = co_await parts_.Submit(admit);
     if (!admitted.ok()) co_return admitted.status();
     admission->lifetime_seconds = parts_.own.lifetime;
-    // Release 0.4.0 sends no such key, and would not understand the answer.
-    if (!applicant_.root_key.empty()) {
-      admission->bulletin = trust::BulletinOf(*admitted);
-      admission->admitted = AdmittedBy(*admitted);
-    }
+    admission->bulletin = trust::BulletinOf(*admitted);
+    admission->admitted = AdmittedBy(*admitted);
     co_await AwaitAdmitted(parts_, *admitted);
     co_return admission;
   }

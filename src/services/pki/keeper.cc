@@ -158,7 +158,7 @@ std::optional<uint64_t> Keeper::Edition() const {
 
 env::Routine<Status> Keeper::KeepRecord(background::Job& job) {
   job.PauseFor({});
-  if (!state_ || !parts_.HasRecord()) co_return OkStatus();
+  if (!state_ || !parts_.HasState()) co_return OkStatus();
   Status kept = co_await Publish();
   const trust::Change advance = trust::Advance();
   if (kept.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)

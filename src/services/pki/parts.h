@@ -60,8 +60,6 @@ class Parts {
   const membership::Cluster& cluster() { return host.group().cluster(); }
   const auth::Directory& users() { return host.group().directory(); }
 
-  // Whether the cluster has agreed on the format of the record.
-  bool HasRecord() { return HasState() && host.group().versions().Allows(trust::kTrustRecord); }
   bool HasLeader() { return HasState() && host.group().replica().leader() != kNobody; }
   // As this member has applied it. Valid until the next call.
   const trust::Record& Stored();

@@ -55,7 +55,7 @@ struct Application {
   // A secret of the machine. With the same one and the same key, it may repeat the call until the token expires.
   std::string claim;
   std::string name, address, public_key;
-  // A member's other public keys. Members of 0.4.0 refuse an application that has them.
+  // A member's other public keys.
   std::string member_key = {}, root_key = {};
 };
 void Fields(auto& io, Is<Application> auto& v) {

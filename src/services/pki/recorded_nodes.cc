@@ -16,7 +16,7 @@ RecordedNodes::RecordedNodes(Parts& parts, const Keeper& keeper)
             job.PauseFor({});  // such a key must not stay valid for a backoff
             return calls_.EndRemovedNodes();
           },
-          [this] { return parts_.HasRecord() && parts_.HasLeader() && HasTokens(); }) {
+          [this] { return parts_.HasLeader() && HasTokens(); }) {
   runner_.ReportTo(parts.host.board());
 }
 
@@ -38,7 +38,6 @@ env::Future<Result<objects::pb::Tokens>> RecordedNodes::Tokens() {
 }
 
 env::Routine<Status> RecordedNodes::Note(const Node& node) {
-  if (parts_.HasState() && !parts_.HasRecord()) co_return OkStatus();
   const trust::NoteNode note{{node.identity, node.name, node.key, node.address, node.edition}};
   const Result<trust::Record> noted = co_await parts_.Submit(note);
   co_return noted.status();
