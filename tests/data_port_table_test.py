@@ -56,7 +56,7 @@ class Table(unittest.TestCase):
     def test_the_manual_has_all_that_a_token_may_do(self):
         page = (ROOT / "docs/operating/tokens.md").read_text()
         shown = [(layer, name, tuple(rights.split()[::2]))
-                 for layer, names, rights in re.findall(r"^\| (\w+) (`.*?)\|((?: (?:yes|own|no) \|){4})", page, re.M)
+                 for layer, names, rights in re.findall(r"^\| (\w+) (`.*?)\|((?: (?:yes|own|no) \|){3})", page, re.M)
                  for name in re.findall(r"`(\w+)`", names)]
         self.assertCountEqual(shown, [(layer.lower(), name, rights) for (layer, _, name), rights in rows()
                                       if set(rights) != {"no"}])

@@ -106,7 +106,6 @@ class Disks final : public NodeClient {
     for (const Place& to : order.to) files[to.disk.value].insert({order.extent, to.generation});
     Give(MakeOutcome(), std::move(done));
   }
-  void CheckPacking(const Place&, Confirm done) override { Give(OkStatus(), std::move(done)); }
   void Verify(ExtentId, const Place&, std::vector<BlockRange>,
               Answer<std::vector<BlockRange>> done) override {
     Give(std::vector<BlockRange>(), std::move(done));

@@ -186,7 +186,7 @@ bool StoreRun::AwaitTokens(size_t first, size_t count) {
     for (size_t n = first; n < first + count; ++n) {
       objects::Token token{"m" + std::to_string(n), {}, {}};
       const auto found = std::ranges::find(all.tokens(), token.name, &pb::TokenRecord::name);
-      if (found == all.tokens().end() && store().versions().Allows(version::kFifth)) {
+      if (found == all.tokens().end()) {
         pb::LedgerCommand command;
         command.mutable_tokens()->set_members_secret("of the members");
         command.mutable_tokens()->mutable_add()->set_name(token.name);
@@ -194,8 +194,7 @@ bool StoreRun::AwaitTokens(size_t first, size_t count) {
         Propose(objects::EncodeCommand(command));
         continue;
       }
-      token.key = objects::KeyOfToken(store().store(), cluster_id_,
-                                      found == all.tokens().end() ? 0 : found->id());
+      token.key = objects::KeyOfToken(store().store(), cluster_id_, found->id());
       for (size_t i = 0; i < options_.members; ++i)
         token.members.push_back(NodeOptionsOf(i).listen.front());
       tokens_.push_back(std::move(token));

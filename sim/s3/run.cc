@@ -92,9 +92,7 @@ class S3Run final : public StoreRun {
 
   void UnderFaults() override {
     UntilRecords(options_.safety_phase, [this](const Records& records) {
-      if (store().versions().Allows(objects::kBucketEvents) &&
-          objects::ReadWebhooks(store().store()).empty())
-        Propose(Subscriber::WebhooksCommand());
+      if (objects::ReadWebhooks(store().store()).empty()) Propose(Subscriber::WebhooksCommand());
       Disturb(records);
       return false;
     });

@@ -143,7 +143,7 @@ TEST_F(UploadsTest, NoStripeIsWeakerOrNarrowerThanItShouldBe) {
   EXPECT_EQ(End(Begin(2 * kMiB)), 2 * kRow);
 }
 
-TEST_F(UploadsTest, AStoreThatMayHaveOldMembersMakesChainsAsTheyDo) {
+TEST_F(UploadsTest, EntriesFromBeforeFormat6MakeChains) {
   Build({6, 2, 6});
   std::vector<pb::NodeRecord> records;
   for (const pb::NodeRecord& node : site_->nodes())

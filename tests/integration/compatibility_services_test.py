@@ -35,17 +35,15 @@ class Data(unittest.TestCase):
             with self.subTest(record), Services(record.parent) as services:
                 services.reopen()
                 self.assertEqual(services.keys.first_keys(), ["", "h", "p"])
-                self.check(services, record, ["files", "log"])
                 if "\nid:" not in services.worker.token.read_text():
-                    self.retire_the_token(services)
+                    self.replace_the_token(services)
+                self.check(services, record, ["files", "log"])
 
-    def retire_the_token(self, services):
-        def is_noted():
-            return "cairn node retire-old-tokens" in services.member.get("/status/report")[1]
-        wait_for(is_noted, "the status names the old tokens")
-        self.assertEqual(services.cairn("node", "retire-old-tokens", "--yes").returncode, 0)
-        wait_for(lambda: not is_noted(), "the note is gone")
-        self.assertIn("retired", run_cairn("worker", *services.worker.flags()).stderr)
+    def replace_the_token(self, services):
+        self.assertRegex(run_cairn("worker", *services.worker.flags()).stderr, "token of 0.3.0.*`cairn node add")
+        self.assertIn("`cairn node add`", services.cairn("node", "retire-old-tokens", "--yes").stderr)
+        services.worker.token.unlink()
+        services.add_token(services.worker)
 
     def test_a_backup_is_restored_whole_and_goes_on(self):
         for record in recorded("restored.json"):

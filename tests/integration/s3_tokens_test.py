@@ -97,7 +97,6 @@ class Tokens(unittest.TestCase):
     def test_a_token_keeps_its_kind_and_can_be_replaced(self):
         with Fleet(size=1, workers=0) as cluster:
             node, folder = cluster.add_node("d1"), cluster.folder
-            self.assertNotIn("0.3.0", cluster.must("node", "tokens"))
             self.assertEqual([ping(node.token, count) for count in (1, 2)], [True, False])
             self.assertIn("--for takes", cluster.must("node", "add", "d2", "--for=member", status=2))
             cluster.must("node", "add", "d2", f"--token={node.token}", status=1)

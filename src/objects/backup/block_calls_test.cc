@@ -47,7 +47,6 @@ class BlockCallsTest : public testing::Test, public NodesBase {
     write.set_create_bucket(true);
     Do(write);
     for (const char name : {'a', 'b', 'c'}) Put(name);
-    ASSERT_TRUE(Until([&] { return ReadLedgerState(StoreOf(0)->store()).refuses_twins(); }));
   }
 
   void Do(catalogpb::Write write) {

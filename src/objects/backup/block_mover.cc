@@ -290,29 +290,19 @@ env::Routine<Status> BlockMover::AppendToCopy(FillPortion& portion) {
   const Place& file = target.files[0];
   const auto step = portion.last ? FillCall::Step::kAppendLast : FillCall::Step::kAppend;
   const Status taken = co_await OrderFill(caller_, port_.executor, target, FillCall::Step::kAppend);
-  Result<std::vector<BlockRange>> given = std::vector<BlockRange>();
-  if (taken.code() == StatusCode::kUnimplemented) {
-    FillCall call = FillCallFor(target, file, step, portion.number);
-    call.blocks = portion.blocks;
-    for (size_t at = 0; at < stored->size(); at += kBlockBytes)
-      call.data += stored->view().substr(at, kBlockDataBytes);
-    given = co_await SendFillWithRetries(caller_, port_.executor, file, FrameType::kFill, call);
-  } else if (taken.ok()) {
-    FillCall head = FillCallFor(target, file, FillCall::Step::kAppend, 2 * portion.number + 1);
-    FillCall tail = FillCallFor(target, file, step, head.number + 1);
-    tail.blocks = portion.blocks;
-    head.blocks = TakeFirstBlocks(kMaxFrameBlocks, &tail.blocks);
-    const size_t split = BytesOf(CountBlocks(head.blocks));
-    if (split > 0) head.stored = stored->Slice(0, split);
-    if (split < stored->size()) tail.stored = stored->Slice(split, stored->size() - split);
-    const FillAnswer first = SendFill(caller_, file, FrameType::kFillBlocks, head);
-    const FillAnswer second = SendFill(caller_, file, FrameType::kFillBlocks, tail);
-    Result<Caller::Reply> reply = co_await first;
-    if (reply.ok()) reply = co_await second;
-    given = FilledBlocks(reply);
-  } else {
-    given = taken;
-  }
+  if (!taken.ok()) co_return taken;
+  FillCall head = FillCallFor(target, file, FillCall::Step::kAppend, 2 * portion.number + 1);
+  FillCall tail = FillCallFor(target, file, step, head.number + 1);
+  tail.blocks = portion.blocks;
+  head.blocks = TakeFirstBlocks(kMaxFrameBlocks, &tail.blocks);
+  const size_t split = BytesOf(CountBlocks(head.blocks));
+  if (split > 0) head.stored = stored->Slice(0, split);
+  if (split < stored->size()) tail.stored = stored->Slice(split, stored->size() - split);
+  const FillAnswer first = SendFill(caller_, file, FrameType::kFillBlocks, head);
+  const FillAnswer second = SendFill(caller_, file, FrameType::kFillBlocks, tail);
+  Result<Caller::Reply> reply = co_await first;
+  if (reply.ok()) reply = co_await second;
+  const Result<std::vector<BlockRange>> given = FilledBlocks(reply);
   if (given.ok()) portion.given = *given;
   co_return given.status();
 }

@@ -33,7 +33,7 @@ struct FillTarget {
 };
 
 // A step without bytes, at all files. kAppend takes them for this attempt: then Aborted means that
-// another is at work, and Unimplemented that a node is of release 0.4.0.
+// another is at work.
 env::Routine<Status> OrderFill(Caller& caller, env::Executor& executor, const FillTarget& target,
                                FillCall::Step step);
 

@@ -99,18 +99,9 @@ env::Routine<Status> MarkOldDisks(ManagerContext& context, const Status& reclaim
 
 env::Routine<Result<uint32_t>> HaveOldDisksRead(ManagerContext& context, bool restored,
                                                 const Status& reclaimed) {
-  const auto has_copies = [](const pb::DiskRecord& disk) { return disk.copies() > 0; };
   const auto is_unread = [](const pb::DiskRecord& disk) { return disk.unread_from() != 0; };
   context.Observe();
   if (restored && !context.has_marked_old_disks()) {
-    // The backup of an older release begins in its own format. The refill goes on meanwhile, but
-    // must not end.
-    if (!context.state().shares_machines()) {
-      const uint32_t disks = CountPresentDisks(context.nodes(), has_copies);
-      if (disks == 0 || context.state().extents(0) > 0) co_return disks;
-      co_return NotKnownYet(
-          "reading the old disks needs format version 6; start and upgrade all members");
-    }
     const Status marked = co_await MarkOldDisks(context, reclaimed);
     if (!marked.ok()) co_return marked;
   }

@@ -112,9 +112,6 @@ void Refill::FindFiles() {
 }
 
 env::Routine<Status> Refill::Begin() {
-  // A new cluster agrees on its version within a moment.
-  if (!RecordsLosses(context_.state()))
-    co_return Status(StatusCode::kAborted, NeedsFifthFormat().message());
   Status status;
   if (FindLacking()->session() != 0) status = co_await ReleaseLacking(context_);
   if (status.ok() && codes()) status = co_await DropStripe();
@@ -171,10 +168,7 @@ env::Routine<Status> Refill::BeginStripe(const RefillPlan& plan) {
   if (!status.ok()) co_return status;
   FindFiles();
   if (!codes()) co_return RefillDisturbed();
-  status = co_await Order(FillCall::Step::kAppend);
-  if (status.code() != StatusCode::kUnimplemented) co_return status;
-  const Status dropped = co_await DropStripe();
-  co_return dropped.ok() ? status : dropped;
+  co_return co_await Order(FillCall::Step::kAppend);
 }
 
 // Ends what is unpublished of the pending files. Aborted: another refill is busy with them.

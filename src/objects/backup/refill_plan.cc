@@ -11,10 +11,9 @@
 
 namespace cairn::objects {
 
-// `shares_machines` begins with format version 6, which has Recode::refills.
 RefillPlanner::RefillPlanner(const pb::LedgerState& state, NodeRecords nodes)
     : nodes_(std::move(nodes)),
-      coding_(state.shares_machines() ? state.coding() : pb::Coding()),
+      coding_(state.coding()),
       named_blocks_(state.named_bytes() / kBlockDataBytes) {
   if (!coding_.on()) return;
   std::vector<pb::NodeRecord> present;

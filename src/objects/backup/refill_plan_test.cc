@@ -16,7 +16,6 @@ constexpr uint64_t kDiskBytes = 1 << 30;
 class RefillPlanTest : public testing::Test {
  protected:
   RefillPlanTest() {
-    state_.set_shares_machines(true);
     *state_.mutable_coding() = UsualCoding();
     extent_.set_sealed(true);
     extent_.set_references(1);
@@ -61,9 +60,6 @@ TEST_F(RefillPlanTest, AStripeWaitsForItsMachinesOnlyIfTheOthersWouldFill) {
 TEST_F(RefillPlanTest, CopiesStayWhereAStripeSavesNothingOrIsNotKnown) {
   EXPECT_EQ(Plan(6, 80, {0, 64}), "copy");
   extent_.set_grows(true);
-  EXPECT_EQ(Plan(6, 80), "copy");
-  extent_.set_grows(false);
-  state_.set_shares_machines(false);
   EXPECT_EQ(Plan(6, 80), "copy");
 }
 

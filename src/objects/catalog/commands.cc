@@ -199,37 +199,10 @@ bool AddsData(const Write& write) {
          !write.restore().pieces().empty();
 }
 
-bool NeedsFifthFormat(const Write& write) {
-  if (write.set_setting().kind() == catalogpb::Setting::ENCRYPTION) return true;
-  if (write.has_lock() || write.has_set_lock_rule() || !write.caller().import_source().empty())
-    return true;
-  const catalogpb::AccessKey& key = write.add_access_key();
-  if (!key.user().empty() || key.keep_versions() || key.chosen() || key.initial()) return true;
-  return write.has_set_policy() || write.create_upload().has_conditions();
-}
-
-bool IsExtendedOperation(const Write& write) {
-  return write.has_extended() || write.has_set_access_block() || write.has_remove_access_block() ||
-         write.has_set_ownership();
-}
-
 bool HasExtendedRules(const Write& write) {
   return IsExtendedSetting(write.set_setting()) ||
          std::ranges::any_of(write.set_policy().statements(),
                              &catalogpb::Policy::Statement::extended);
-}
-
-bool NeedsStrictRights(const Write& write) {
-  const catalogpb::Bucket& restored = write.restore().create();
-  if (IsExtendedOperation(write) || HasExtendedRules(write) || restored.has_access_block() ||
-      restored.ownership() != catalogpb::Ownership::Unset ||
-      std::ranges::any_of(write.restore().settings(), IsExtendedSetting))
-    return true;
-  return std::ranges::any_of(write.set_policy().statements(), [](const auto& statement) {
-    return std::ranges::any_of(statement.conditions(), [](const auto& condition) {
-      return condition.key() == kPrincipalType;
-    });
-  });
 }
 
 uint64_t SlicesOf(const catalogpb::Body& body) {

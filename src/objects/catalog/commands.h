@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
-#include "src/cluster/version/version.h"
 #include "src/store/command/command.h"
 
 namespace cairn::objects {
@@ -16,9 +15,6 @@ namespace cairn::objects {
 inline constexpr command::Kind kCatalogBatch{112};
 // The body is a catalogpb::Sweep, and the reply is empty.
 inline constexpr command::Kind kCatalogSweep{113};
-
-// Batch.strict_rights, and the writes that NeedsStrictRights names.
-inline constexpr version::Version kStrictRights = version::kSixth;
 
 std::string EncodeBatch(const catalogpb::Batch& batch);
 bool IsBatch(std::string_view command);
@@ -35,13 +31,7 @@ uint64_t SerialOfSecret(std::string_view secret);
 const catalogpb::Body* BodyOf(const catalogpb::Write& write);
 // Whether a full store refuses it. Access keys may always be added, because deleting needs one.
 bool AddsData(const catalogpb::Write& write);
-// Whether members before version::kFifth would apply it differently.
-bool NeedsFifthFormat(const catalogpb::Write& write);
-// The same for kStrictRights.
-bool NeedsStrictRights(const catalogpb::Write& write);
-// Members before kStrictRights do not know its operation, and answer MALFORMED.
-bool IsExtendedOperation(const catalogpb::Write& write);
-// They would misread its policy or lifecycle rules, so a gateway sends it in Write.extended.
+// Whether its policy or lifecycle rules came with format 6. A gateway sends those in Write.extended.
 bool HasExtendedRules(const catalogpb::Write& write);
 // The most slices that writing the body adds.
 uint64_t SlicesOf(const catalogpb::Body& body);

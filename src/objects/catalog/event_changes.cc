@@ -108,8 +108,6 @@ bool IsEventChange(const catalogpb::Write& write) {
 
 catalogpb::Outcome ApplyEventChange(CatalogRecords& records, Preconditions& preconditions,
                                     const catalogpb::Write& write, catalogpb::WriteReply* reply) {
-  // A member of release 0.4 proposes whatever a newer data node sends, and then refuses it like this.
-  if (!preconditions.strict) return catalogpb::MALFORMED;
   const catalogpb::EventChange& change = write.events();
   if (change.has_set_rules())
     return ApplySetRules(records, preconditions, write.bucket(), change.set_rules());

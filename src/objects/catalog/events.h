@@ -10,16 +10,12 @@
 #include <vector>
 
 #include "proto/cairn/objects.pb.h"
-#include "src/cluster/version/version.h"
 #include "src/store/mvcc/store.h"
 
 namespace cairn::objects {
 
 class CatalogRecords;
 class Preconditions;
-
-// For Write.events. Without such a write there is no queue, and all other entries apply as before.
-inline constexpr version::Version kBucketEvents = version::kSixth;
 
 // These limits are part of the format.
 inline constexpr uint32_t kMaxWebhooks = 32;

@@ -7,15 +7,11 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
-#include "src/cluster/version/version.h"
 #include "src/objects/catalog/lists.h"
 
 namespace cairn::objects {
 
 class CatalogRecords;
-
-// A pass skips a bucket that has not changed, if nothing in it can expire yet.
-inline constexpr version::Version kQuietBuckets = version::kSixth;
 
 class Lifecycle {
  public:

@@ -33,7 +33,7 @@ inline constexpr std::string_view kVersionId =
 inline constexpr std::string_view kLockMode = "s3:object-lock-mode";
 inline constexpr std::string_view kLegalHold = "s3:object-lock-legal-hold";
 inline constexpr std::string_view kRetentionDays = "s3:object-lock-remaining-retention-days";
-// A gateway of release 0.4 does not tell these four. Then a Deny with them applies, and an Allow does not.
+// Entries from before format 6 lack these four. Then a Deny with them applies, and an Allow does not.
 inline constexpr std::string_view kMaxKeys = "s3:max-keys";
 inline constexpr std::string_view kAuthType = "s3:authtype";
 inline constexpr std::string_view kSignatureAge = "s3:signatureage";

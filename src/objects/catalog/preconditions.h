@@ -76,8 +76,7 @@ class Preconditions {
   // For policies. Set it before Enter. Null: they are not known yet.
   const TagList* request_tags = &catalogpb::SetTags::default_instance().tags();
   RequestedLock request_lock;
-  // False for a batch without `strict_rights`, which all members must apply as release 0.4 does.
-  bool strict = true;
+  bool predates_format6 = false;  // see old_formats.h
 
   catalogpb::AccessKey access_key;
   catalogpb::Bucket bucket;

@@ -107,9 +107,8 @@ Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes) {
   }
 }
 
-// Members of release 0.4 do not see the token, so a batch that they apply too must ignore it.
 bool Preconditions::FindKey() {
-  if (caller_.session_token().empty() || !strict)
+  if (caller_.session_token().empty())
     return records_.Find(catalog_keys::AccessKey(caller_.access_key()), &access_key);
   return FindTemporaryKey(records_, caller_.session_token(), &access_key) &&
          access_key.id() == caller_.access_key() && records_.now < access_key.until();
@@ -190,7 +189,7 @@ bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uin
   // No policy locks out those who must be able to mend it.
   if (own && IsOnPolicy(action) && MayReadAllBuckets()) return true;
   // Otherwise an Allow of s3:Put* would give the whole bucket away.
-  if (strict && !own && CanPublish(action)) return false;
+  if (!predates_format6 && !own && CanPublish(action)) return false;
   if (!IsWithinLimits(access_key, action, bucket.name(), scope)) return false;
   const PolicyAnswer answer = Ask(action, scope, version);
   const bool outsider = caller_.anonymous() || access_key.account() != bucket.account();
@@ -208,7 +207,7 @@ bool Preconditions::IsDenied(Action::Name action, GrantScope scope) {
   if (access_key.has_policy() && !IsOnBucket(action) &&
       Ask(access_key.policy(), action, bucket.name(), scope, std::nullopt) == PolicyAnswer::kDenies)
     return true;
-  return strict && bucket.has_policy() && !caller_.is_operator() && !IsImporting() &&
+  return !predates_format6 && bucket.has_policy() && !caller_.is_operator() && !IsImporting() &&
          !IsOnBucket(action) && Ask(action, scope, std::nullopt) == PolicyAnswer::kDenies;
 }
 

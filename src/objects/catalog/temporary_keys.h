@@ -10,13 +10,11 @@
 #include <string_view>
 
 #include "proto/cairn/objects.pb.h"
-#include "src/cluster/version/version.h"
 
 namespace cairn::objects {
 
 class CatalogRecords;
 
-inline constexpr version::Version kTemporaryKeys = version::kSixth;
 inline constexpr std::string_view kTemporaryIdPrefix = "ASIA";
 // Each write with the key takes its token into the log.
 inline constexpr size_t kMaxSessionTokenBytes = 4096;

@@ -14,6 +14,7 @@
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/lifecycle.h"
 #include "src/objects/catalog/limits.h"
+#include "src/objects/catalog/old_formats.h"
 #include "src/objects/catalog/restore.h"
 #include "src/store/auth/directory.h"
 
@@ -50,18 +51,17 @@ void MoveHashes(Op& from, Record* to) {
 
 catalogpb::Outcome CatalogWrites::Apply(Write& write, Reply* reply) {
   if (!IsWellFormed(write)) return catalogpb::MALFORMED;
-  if (!strict_rights_ && IsExtendedOperation(write)) return catalogpb::MALFORMED;
+  if (predates_format6_ && !ConvertFromFormat5(write)) return catalogpb::MALFORMED;
   if (IsForOperator(write) && !write.caller().is_operator()) return catalogpb::ACCESS_DENIED;
   if (full_ && AddsData(write)) return catalogpb::NO_SPACE;
   Preconditions preconditions(records_, write.caller());
-  preconditions.strict = strict_rights_;
+  preconditions.predates_format6 = predates_format6_;
   preconditions.request_lock = {&write.lock(), now_};
   switch (write.op_case()) {
     case Write::kExtended:
       return Apply(*write.mutable_extended(), reply);
     case Write::kAddAccessKey:
-      if (strict_rights_ && write.replaces_key())
-        return ReplaceAccessKey(*write.mutable_add_access_key());
+      if (write.replaces_key()) return ReplaceAccessKey(*write.mutable_add_access_key());
       return AddAccessKey(*write.mutable_add_access_key());
     case Write::kRemoveAccessKey:
       return RemoveAccessKey(write.remove_access_key());
@@ -122,8 +122,7 @@ catalogpb::Outcome CatalogWrites::AddAccessKey(catalogpb::AccessKey& key) {
     const auth::User* user = users != nullptr ? users->FindUser(key.user()) : nullptr;
     if (user == nullptr) return catalogpb::NO_SUCH_USER;
     // A user has asked for this key, and another one may have got its name since.
-    if (strict_rights_ && key.user_id() != 0 && key.user_id() != user->id)
-      return catalogpb::NO_SUCH_USER;
+    if (key.user_id() != 0 && key.user_id() != user->id) return catalogpb::NO_SUCH_USER;
     key.set_user_id(user->id);
   }
   // Members ask at each start, and a key that was removed must not come back.
@@ -196,7 +195,7 @@ catalogpb::Outcome CatalogWrites::SetQuota(Preconditions& preconditions, const W
 }
 
 catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, const Write& write) {
-  const Outcome outcome = strict_rights_ && !write.account().empty()
+  const Outcome outcome = !write.account().empty()
                               ? preconditions.CreateBucketFor(write.account(), write.bucket())
                               : preconditions.CreateBucket(write.bucket());
   if (outcome != catalogpb::OK) return outcome;
@@ -285,7 +284,7 @@ catalogpb::Outcome CatalogWrites::SetPolicy(Preconditions& preconditions, const 
       write.bucket(), "", removes ? Action::DeleteBucketPolicy : Action::PutBucketPolicy);
   // A restore sets the saved Deny statements before the bucket opens.
   const bool restores =
-      outcome == catalogpb::RESTORING && strict_rights_ && write.caller().is_operator();
+      outcome == catalogpb::RESTORING && !predates_format6_ && write.caller().is_operator();
   if (outcome != catalogpb::OK && !restores) return outcome;
   if (preconditions.bucket.access_block().block_policy() && IsPublic(write.set_policy()))
     return preconditions.Refusal(catalogpb::PUBLIC_ACCESS_BLOCKED);

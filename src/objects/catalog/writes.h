@@ -24,7 +24,7 @@ class CatalogWrites {
         bodies_(ledger, SessionId(batch.session())),
         now_(batch.time()),
         reached_(std::max<int64_t>(batch.reached(), 0)),
-        strict_rights_(batch.strict_rights()),
+        predates_format6_(!batch.strict_rights()),
         full_(full) {}
 
   // It moves parts out of `write`.
@@ -81,7 +81,7 @@ class CatalogWrites {
   Bodies bodies_;
   const int64_t now_;
   const int64_t reached_;
-  const bool strict_rights_;
+  const bool predates_format6_;
   const bool full_;
 };
 

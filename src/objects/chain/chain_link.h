@@ -17,7 +17,7 @@ namespace cairn::objects {
 class ServedDisk;
 class ServedDisks;
 
-// The `call` of an Append whose successor follows at once. A node of 0.4.0 ignores it.
+// The `call` of an Append whose successor follows at once.
 inline constexpr uint32_t kMoreFollows = 1;
 
 // The disk that a chain waits for.

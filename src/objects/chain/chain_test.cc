@@ -964,7 +964,8 @@ TEST_F(ChainTest, AConnectionWithoutAProofGetsNothing) {
     });
     world_->RunFor(milliseconds(10));
   };
-  const std::string greeting = EncodeFields(kPortVersion, std::string(kNonceBytes, 'n'));
+  const std::string greeting =
+      EncodeFields(kPortVersion, std::string(kNonceBytes, 'n') + EncodeFields(kMemberId));
   const std::string hello = frame(FrameType::kHello, greeting);
   const std::string report = frame(FrameType::kReport, "");
   std::string flipped = hello;

@@ -29,11 +29,10 @@ Status TokenHasEnded(const std::string& peer) {
   return {StatusCode::kUnauthenticated, peer + " has a token that was revoked or retired"};
 }
 
-// Release 0.3.0 sends only the random bytes, and takes a longer nonce as it is.
+// 0, which no token has, if the nonce lacks an id.
 uint64_t IdInNonce(std::string_view nonce) {
   uint64_t id = 0;
-  return nonce.size() > kNonceBytes && DecodeFields(nonce.substr(kNonceBytes), &id) ? id
-                                                                                    : kOldTokenId;
+  return nonce.size() > kNonceBytes && DecodeFields(nonce.substr(kNonceBytes), &id) ? id : 0;
 }
 
 }  // namespace
@@ -89,7 +88,7 @@ void Channel::OnClosed(const Status& why) {
 std::string Channel::NewNonce() {
   std::string nonce(kNonceBytes, '\0');
   port_.executor.FillSecret(nonce);
-  return OwnId(port_) == kOldTokenId ? nonce : nonce + EncodeFields(OwnId(port_));
+  return nonce + EncodeFields(port_.key.token);
 }
 
 void Channel::Greet(FrameType type, std::string_view fields) {
@@ -136,7 +135,6 @@ Status Channel::Shake(std::string_view fields) {
 }
 
 void Channel::ChooseSecret() {
-  if (IdInNonce(is_client_ ? client_nonce_ : server_nonce_) == kOldTokenId) peer_id_ = kOldTokenId;
   checked_roster_ = RosterVersion(port_);
   proved_ = {port_.key.cluster, port_.key.store,
              Identify(port_, peer_id_, &who_) ? SecretWith(port_, peer_id_) : ""};
@@ -179,10 +177,8 @@ Status Channel::Prove() {
 
 void Channel::Trust() {
   expected_ = FrameType{};
-  if (peer_id_ != kOldTokenId) {
-    signing_key_ =
-        auth::View(auth::HmacSha256(proved_.secret, "cairn calls" + client_nonce_ + server_nonce_));
-  }
+  signing_key_ =
+      auth::View(auth::HmacSha256(proved_.secret, "cairn calls" + client_nonce_ + server_nonce_));
   for (EarlyFrame& frame : std::exchange(early_, {}))
     Send(frame.type, frame.call, frame.fields, std::move(frame.blocks), std::move(frame.loan));
   handler_.OnTrusted();

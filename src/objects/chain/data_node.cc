@@ -129,7 +129,7 @@ class DataNode::Server::Visitor final : private Channel::Handler {
     if (!blocks.empty() && head.type != FrameType::kFillBlocks && head.type != FrameType::kPush)
       return false;
     const Deed deed(Deed::kFrame, head.type);
-    const Access access = Judge(head.type);
+    const Access access = AccessOf(channel_.who(), deed);
     if (!calls_ && head.type == FrameType::kOpen && access != Access::kNo)
       return OnOpen(fields, access);
     if (!calls_) calls_.emplace(server_.disks_, server_.orders_, server_.handlers_, channel_);
@@ -150,14 +150,6 @@ class DataNode::Server::Visitor final : private Channel::Handler {
       permitted_.Start(++last_permitted_, ReadCopy(head, std::string(fields)));
     }
     return true;
-  }
-
-  Access Judge(FrameType type) const {
-    // See InputClient::is_needed. The worker has their secret anyway.
-    if (type == FrameType::kRead && channel_.who().kind == PeerKind::kWorker &&
-        OldTokensWork(server_.port_))
-      return Access::kYes;
-    return AccessOf(channel_.who(), {Deed::kFrame, type});
   }
 
   void Answer(uint32_t call, CallAnswer answer) {

@@ -118,7 +118,7 @@ void ExtentSupply::OnCreated(Pool& pool, const SessionLedger& session, env::Time
     const Scheme scheme = SchemeOf(*chain);
     if (for_stripe) NoteRowBlocks(RowBlocksOf(scheme));
     if (!for_stripe || scheme.coded()) return Adopt(pool, *std::move(chain), asked);
-    // Before format version 6, each such question makes a chain.
+    // A Session may answer with a chain instead.
     if (chains_.ready.size() >= kSpareExtents) return ExtentHold(session_, chain->extent).Seal(0);
     return Adopt(chains_, *std::move(chain), asked);
   }

@@ -66,8 +66,7 @@ class Extents {
 struct ExtentWish {
   std::vector<DiskId> avoid{};   // they have just failed this writer
   std::vector<DiskId> beside{};  // this writer is busy with them, so others are better
-  // Fragments in place of copies, in the order of their indexes. Before format version 6, the store
-  // makes a chain anyway.
+  // Fragments in place of copies, in the order of their indexes.
   bool stripe = false;
 };
 

@@ -57,7 +57,7 @@ enum class FrameType : uint16_t {
   kExpect = 44,
   kPush = 45,
   kMake = 46,
-  // The port's own. A node of 0.3.0 answers it with Unimplemented, and keeps the connection.
+  // The port's own.
   kRebuild = 47,
   // Services take numbers from 48 on.
 };

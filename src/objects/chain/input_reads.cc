@@ -108,8 +108,7 @@ class InputClient::Fetch : public std::enable_shared_from_this<Fetch> {
 
 bool InputClient::is_needed() const {
   Peer self;
-  return port_.key.token != kOldTokenId && !OldTokensWork(port_) &&
-         Identify(port_, port_.key.token, &self) && self.kind == PeerKind::kWorker;
+  return Identify(port_, port_.key.token, &self) && self.kind == PeerKind::kWorker;
 }
 
 std::shared_ptr<void> InputClient::Start(const Chain& chain, InputRead read,

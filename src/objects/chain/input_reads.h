@@ -25,7 +25,7 @@ class InputClient {
  public:
   explicit InputClient(Port& port) : port_(port), caller_(port) {}
 
-  // Whether this process must read so. Nodes with old tokens do not serve such reads.
+  // Whether this process must read so.
   bool is_needed() const;
   // As Fetcher::Start.
   std::shared_ptr<void> Start(const Chain& chain, InputRead read, Fetcher::OnBlocks done);

@@ -44,10 +44,6 @@ class PortNodeClient final : public NodeClient {
     making_.Start(++last_making_, Deliver(std::move(order), std::move(done)));
   }
 
-  void CheckPacking(const Place& place, Confirm done) override {
-    Expect(place, {}, /*ticket=*/0, std::move(done));
-  }
-
   void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
               Answer<std::vector<BlockRange>> done) override {
     Ask<BlockRange>(place.address, FrameType::kVerify,
@@ -56,12 +52,6 @@ class PortNodeClient final : public NodeClient {
   }
 
  private:
-  static Status TooOld(const Place& place, const Status& status) {
-    if (status.code() != StatusCode::kUnimplemented) return status;
-    return {status.code(),
-            "the data node at " + place.address.text + " is too old for this stripe; upgrade it"};
-  }
-
   // `done` may destroy this client, so it runs outside the routine.
   env::Routine<> Deliver(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) {
     const auto is_packed = [](const Place& p) { return Fragment::Of(p.generation).packed; };
@@ -80,15 +70,13 @@ class PortNodeClient final : public NodeClient {
         EncodeFields(to.disk, copy, order.from, order.live, order.manner.partial);
     const auto is_fragment = [](const Place& place) { return IsFragment(place.generation); };
     const bool coded = is_fragment(to) || std::ranges::any_of(order.from, is_fragment);
-    const env::Future<Status> rebuilt, pulled;
+    const env::Future<Status> made;
     if (coded || order.manner.urgent) {
-      Order(to, FrameType::kRebuild, fields + EncodeFields(order.manner.urgent), rebuilt.Setter());
-      const Status status = co_await rebuilt;
-      if (coded || status.code() != StatusCode::kUnimplemented)
-        co_return MakeOutcome{TooOld(to, status), to.disk};
+      Order(to, FrameType::kRebuild, fields + EncodeFields(order.manner.urgent), made.Setter());
+    } else {
+      Order(to, FrameType::kPull, fields, made.Setter());
     }
-    Order(to, FrameType::kPull, fields, pulled.Setter());
-    const Status status = co_await pulled;
+    const Status status = co_await made;
     co_return MakeOutcome{status, to.disk};
   }
 
@@ -113,15 +101,14 @@ class PortNodeClient final : public NodeClient {
                  answer.Setter());
     const Result<Caller::Reply> reply = co_await answer;
     MakeOutcome made;
-    if (!reply.ok()) co_return MakeOutcome{TooOld(first, reply.status())};
+    if (!reply.ok()) co_return MakeOutcome{reply.status()};
     if (DecodeFields(reply->fields, &made.status, &made.disk)) co_return made;
     co_return MakeOutcome{{StatusCode::kInternal, "a data node's answer is malformed"}};
   }
 
   void Expect(const Place& place, ExtentId extent, uint64_t ticket, Confirm done) {
     Order(place, FrameType::kExpect,
-          EncodeFields(place.disk, CopyId{extent, place.generation}, ticket),
-          [place, then = std::move(done)](const Status& s) mutable { then(TooOld(place, s)); });
+          EncodeFields(place.disk, CopyId{extent, place.generation}, ticket), std::move(done));
   }
 
   template <class T>

@@ -90,19 +90,16 @@ class NodeClient {
   // Deletes the copy of exactly this generation, and ends a pull into it. Ok if there is none.
   virtual void Delete(ExtentId extent, const Place& place, Confirm done) = 0;
   // Ok: all files are durable. DataLoss: all sources answer, and none has some block.
-  // ResourceExhausted: a disk is full. Unimplemented: a node is too old for this order. After an error,
-  // repeat the order or delete the files. A file that exists stays as it is.
+  // ResourceExhausted: a disk is full. After an error, repeat the order or delete the files. A file that exists stays as it is.
   //
   // It takes as long as it needs. The first disk queues its orders, the urgent ones first.
   virtual void Make(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) = 0;
-  // Nodes of 0.4.0 know only such orders, for one file outside packed stripes.
+  // For one file outside packed stripes.
   void Pull(ExtentId extent, const Place& to, std::vector<Place> from, std::vector<BlockRange> live,
             PullManner manner, Confirm done) {
     Make(OrderOfOneFile(extent, to, std::move(from), std::move(live), manner),
          [then = std::move(done)](const MakeOutcome& made) mutable { then(made.status); });
   }
-  // Unimplemented: the node of that disk knows no packed stripes.
-  virtual void CheckPacking(const Place& place, Confirm done) = 0;
   // Reads the blocks `live` (in order, without overlap) past the page cache, and gives those that
   // are wrong, unreadable or absent. A disk verifies one copy at a time, and queues the others.
   // A fragment's blocks count within its file. It also gives its fillers, with kExtentBlocks added.

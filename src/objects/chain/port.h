@@ -19,23 +19,25 @@ class Authority;
 struct Roster;
 
 inline constexpr size_t kPortSecretBytes = 32;
+// In a handshake, each side gives its token's id or this one. No token has the id 0.
+inline constexpr uint64_t kMemberId = UINT64_MAX;
 
 // Who is at the other end of a connection. The first four are those of pb::TokenRecord::Use.
-enum class PeerKind : uint8_t { kUnused, kDataNode, kWorker, kGateway, kOldToken, kMember };
+enum class PeerKind : uint8_t { kUnused, kDataNode, kWorker, kGateway, kMember };
 
 struct Peer {
   std::string address{};  // as this side sees it
   PeerKind kind = PeerKind::kUnused;
-  uint64_t token = 0;  // its id; 0 for the last two kinds
+  uint64_t token = 0;  // its id; 0 for a member
   std::string name{};  // of that token
 };
 
 // Both ends of a connection must have the same cluster and store.
 struct PortKey {
   ClusterId cluster;
-  uint64_t store = 0;  // the id that the disks know their store by
-  std::string secret;  // while it is empty, no connection succeeds
-  uint64_t token = 0;  // whose secret it is; 0: the one that members and tokens of 0.3.0 share
+  uint64_t store = 0;          // the id that the disks know their store by
+  std::string secret;          // while it is empty, no connection succeeds
+  uint64_t token = kMemberId;  // whose secret it is
 };
 
 struct PortOptions {

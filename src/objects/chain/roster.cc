@@ -10,7 +10,10 @@
 namespace cairn::objects {
 
 void Fields(auto& io, Is<Roster::Holder> auto& v) { io(v.name, v.kind, v.secret); }
-void Fields(auto& io, Is<Roster> auto& v) { io(v.version, v.last_id, v.old_secret, v.holders); }
+void Fields(auto& io, Is<Roster> auto& v) {
+  std::string unused;  // it had the secret that the tokens of 0.3.0 shared
+  io(v.version, v.last_id, unused, v.holders);
+}
 
 namespace {
 
@@ -28,7 +31,6 @@ void MaskSecrets(std::string_view token_secret, Roster& roster) {
     for (size_t i = 0; i < std::min(secret.size(), pad.size()); ++i)
       secret[i] = static_cast<char>(secret[i] ^ pad[i]);
   };
-  mask(kOldTokenId, roster.old_secret);
   for (auto& [id, holder] : roster.holders) mask(id, holder.secret);
 }
 
@@ -66,26 +68,14 @@ void AdoptRoster(Port& port, std::shared_ptr<const Roster> roster) {
   if (roster != nullptr && roster->version > RosterVersion(port)) port.roster = std::move(roster);
 }
 
-uint64_t OwnId(const Port& port) {
-  return port.roster && !port.roster->members_secret.empty() ? kMemberId : port.key.token;
-}
-
-bool OldTokensWork(const Port& port) {
-  return port.roster ? !port.roster->old_secret.empty() : port.key.token == kOldTokenId;
-}
-
 bool MayBeNewer(const Port& port, uint64_t id) {
-  if (id == kOldTokenId || id == kMemberId) return false;
+  if (id == kMemberId) return false;
   if (const Roster::Holder* holder = FindHolder(port, id)) return holder->kind == PeerKind::kUnused;
   return port.roster == nullptr || id > port.roster->last_id;
 }
 
 std::string SecretWith(const Port& port, uint64_t id) {
-  if (id == kOldTokenId) {
-    if (!OldTokensWork(port)) return "";
-    return port.roster ? port.roster->old_secret : port.key.secret;
-  }
-  if (OwnId(port) == kMemberId)
+  if (port.roster && !port.roster->members_secret.empty())
     return TokenSecret(port.roster->members_secret, port.key.cluster, id);
   if (id == kMemberId) return port.key.secret;
   const Roster::Holder* holder = FindHolder(port, id);
@@ -93,9 +83,9 @@ std::string SecretWith(const Port& port, uint64_t id) {
 }
 
 bool Identify(const Port& port, uint64_t id, Peer* peer) {
-  if (id == kOldTokenId || id == kMemberId) {
-    peer->kind = id == kMemberId ? PeerKind::kMember : PeerKind::kOldToken;
-    return id == kMemberId || OldTokensWork(port);
+  if (id == kMemberId) {
+    peer->kind = PeerKind::kMember;
+    return true;
   }
   peer->token = id;
   const Roster::Holder* holder = FindHolder(port, id);

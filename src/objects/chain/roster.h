@@ -12,10 +12,6 @@
 
 namespace cairn::objects {
 
-// In a handshake, each side gives its token's id or one of these.
-inline constexpr uint64_t kOldTokenId = 0;
-inline constexpr uint64_t kMemberId = UINT64_MAX;
-
 struct Roster {
   struct Holder {
     std::string name;
@@ -26,7 +22,6 @@ struct Roster {
   uint64_t version = 0;
   uint64_t last_id = 0;
   std::string members_secret;  // only on members
-  std::string old_secret;      // of the tokens of 0.3.0; empty: they are retired
   std::map<uint64_t, Holder> holders;
 };
 
@@ -40,8 +35,6 @@ std::shared_ptr<const Roster> DecodeRoster(std::string_view bytes, const PortKey
 void AdoptRoster(Port& port, std::shared_ptr<const Roster> roster);
 inline uint64_t RosterVersion(const Port& port) { return port.roster ? port.roster->version : 0; }
 
-uint64_t OwnId(const Port& port);
-bool OldTokensWork(const Port& port);
 // Whether this token, or its first use, may be newer than the port's roster.
 bool MayBeNewer(const Port& port, uint64_t id);
 // Empty: the port has none in common with that peer.

@@ -60,7 +60,6 @@ env::Routine<> AwaitSurveys(ManagerContext& context) {
 env::Routine<Status> CheckAll(ManagerContext& context, diskspb::CheckRequest request,
                               diskspb::CheckReport* report) {
   co_await AwaitSurveys(context);
-  if (request.drop_lost() && !RecordsLosses(context.state())) co_return NeedsFifthFormat();
   if (request.drop_lost() && context.frozen()) {
     co_return Status(StatusCode::kFailedPrecondition,
                      "nothing is dropped until `cairn objects resume`; first mount all old disks, "

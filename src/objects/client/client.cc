@@ -29,9 +29,8 @@ class TurnClient final : public BatchingClient {
               const membership::MajorityClock& clock) override {
     link_.Attach(replica, store, files, clock);
   }
-  void Follow(const auth::Directory& directory, const version::Versions& versions,
-              ClusterId cluster) override {
-    link_.Follow(directory, versions, cluster);
+  void Follow(const auth::Directory& directory, ClusterId cluster) override {
+    link_.Follow(directory, cluster);
   }
   void SetSignOn(const SignOnByToken& sign_on) override { link_.SetSignOn(sign_on); }
   void SetServes(bool serves) override { link_.SetServes(serves); }

@@ -83,9 +83,8 @@ class Client {
   // `clock` sets the time of every batch of writes and of every search for expired objects.
   virtual void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
                       const membership::MajorityClock& clock) = 0;
-  // After Attach, with the group's. Without it, there are no users, all formats are allowed, and
-  // objects expire also after a restore.
-  virtual void Follow(const auth::Directory&, const version::Versions&, ClusterId) {}
+  // After Attach, with the group's. Without it, there are no users, and objects expire also after a restore.
+  virtual void Follow(const auth::Directory&, ClusterId) {}
   // For AssumeRole.web_token. Without it, all such tokens are refused.
   virtual void SetSignOn(const SignOnByToken&) {}
   // Follows StoreCopy::serves(). False after Attach.

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "src/cluster/membership/majority_clock.h"
-#include "src/cluster/version/versions.h"
 #include "src/env/sim/loops.h"
 #include "src/objects/catalog/catalog_harness.h"
 #include "src/objects/client/session.h"
@@ -207,31 +206,8 @@ TEST_F(ClientTest, FullDisksRefuseOnlyWhatAddsData) {
   EXPECT_EQ(replica_->commands, 1);
 }
 
-TEST_F(ClientTest, APolicyWaitsUntilAllMembersKnowIt) {
+TEST_F(ClientTest, WritesAreJudgedStrictlyButReplayedAsTheyWereApplied) {
   Start();
-  const auth::Directory directory;
-  const version::Versions versions(store(), {version::kFirst, version::kFifth});
-  client_->Follow(directory, versions, ClusterId(1));
-  catalogpb::Write write = CreateBucket("b");
-  catalogpb::Policy::Statement& statement = *write.mutable_set_policy()->add_statements();
-  statement.set_deny(true);
-  statement.set_everybody(true);
-  statement.add_actions("*");
-  statement.add_resources("*");
-  const auto policy = Send(write);
-  const auto put = Send(Put("k", "v"));
-  EXPECT_EQ(Await(policy)->outcome(), catalogpb::NOT_UPGRADED);
-  EXPECT_EQ(Await(put)->outcome(), catalogpb::OK);
-  EXPECT_EQ(Try(write), catalogpb::OK);
-  EXPECT_EQ(Try(Put("k", "v")), catalogpb::ACCESS_DENIED);
-}
-
-TEST_F(ClientTest, WritesAreJudgedStrictlyOnceAllMembersDoSo) {
-  Start();
-  const auth::Directory directory;
-  version::Versions versions(store(), {version::kFirst, kStrictRights});
-  versions.Follow(version::kFifth);
-  client_->Follow(directory, versions, ClusterId(1));
   catalogpb::Write policy = CreateBucket("b"), tagged = Put("k", "v");
   tagged.mutable_put()->add_tags()->set_name("scanned");
   catalogpb::Policy::Statement& statement = *policy.mutable_set_policy()->add_statements();
@@ -240,14 +216,8 @@ TEST_F(ClientTest, WritesAreJudgedStrictlyOnceAllMembersDoSo) {
   statement.add_actions("putobjecttagging");
   statement.add_resources("*");
   EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::OK);
-  EXPECT_EQ(Await(Send(tagged))->outcome(), catalogpb::OK);
-  statement.add_conditions()->set_key("aws:principaltype");
-  EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::NOT_UPGRADED);
-
-  versions.Follow(kStrictRights);
   EXPECT_EQ(Await(Send(tagged))->outcome(), catalogpb::ACCESS_DENIED);
   EXPECT_EQ(Try(tagged), catalogpb::OK) << "an earlier entry is replayed as it was applied";
-  EXPECT_EQ(Await(Send(policy))->outcome(), catalogpb::OK);
 }
 
 TEST_F(ClientTest, AHeavyTurnTakesSeveralCommands) {

@@ -9,7 +9,7 @@ namespace {
 // Further damage is reported when a read meets it again.
 constexpr size_t kMaxDamageReports = 1024;
 
-// Members refuse the question to workers, and those of 0.4.0 to all. A malformed record stays so.
+// Members refuse the question to workers. A malformed record stays so.
 bool WillNeverBeAnswered(const Status& why) {
   if (why.reason() == Reason::kCorrupt) return false;  // the alarm ends
   return why.code() == StatusCode::kPermissionDenied ||

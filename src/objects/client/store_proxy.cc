@@ -6,7 +6,6 @@
 #include "src/cluster/apply/common_commands.h"
 #include "src/cluster/apply/site.h"
 #include "src/cluster/membership/majority_clock.h"
-#include "src/cluster/version/versions.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"
 #include "src/objects/catalog/events.h"
@@ -57,8 +56,6 @@ Status NoRoomOnDisks() {
           "the members' disks are nearly full; see docs/operating/capacity.md"};
 }
 
-bool ChangesEvents(const catalogpb::Write& write) { return write.has_events(); }
-
 using EmptiedWrites = std::vector<std::pair<int, catalogpb::Outcome>>;  // by position
 
 // The store refuses an empty write. Its caller then gets `outcome`.
@@ -105,10 +102,8 @@ void StoreProxy::Attach(replica::Replica& replica, mvcc::Store& store, mvcc::Sor
   group_ = std::make_unique<Group>(replica, store, files, clock);
 }
 
-void StoreProxy::Follow(const auth::Directory& directory, const version::Versions& versions,
-                        ClusterId cluster) {
+void StoreProxy::Follow(const auth::Directory& directory, ClusterId cluster) {
   group_->directory = &directory;
-  group_->versions = &versions;
   group_->cluster = cluster;
 }
 
@@ -215,15 +210,7 @@ void StoreProxy::Send(Call call) {
       if (unstamped->adds_data) return End(std::move(call), NoRoomOnDisks());
       EmptyWrites(unstamped->bytes, AddsData, catalogpb::NO_SPACE, &emptied);
     }
-    if (group_->versions != nullptr && !group_->versions->Allows(version::kNewCatalogWrites))
-      EmptyWrites(unstamped->bytes, NeedsFifthFormat, catalogpb::NOT_UPGRADED, &emptied);
-    if (group_->versions != nullptr && !group_->versions->Allows(kStrictRights)) {
-      EmptyWrites(unstamped->bytes, NeedsStrictRights, catalogpb::NOT_UPGRADED, &emptied);
-    } else if (IsBatch(unstamped->bytes)) {
-      SetStrictRights(&unstamped->bytes);
-    }
-    if (group_->versions != nullptr && !group_->versions->Allows(kBucketEvents))
-      EmptyWrites(unstamped->bytes, ChangesEvents, catalogpb::NOT_UPGRADED, &emptied);
+    if (IsBatch(unstamped->bytes)) SetStrictRights(&unstamped->bytes);
     if (Status s = Stamp(unstamped->bytes); !s.ok()) return End(std::move(call), s);
   }
   const StoreCall& sent = *call;
@@ -305,10 +292,6 @@ void StoreProxy::Answer(Call call) {
   const catalogpb::Caller& caller =
       read.has_check() ? read.check().write().caller() : read.caller();
   const bool temporary = read.has_assume_role() || !caller.session_token().empty();
-  if (temporary && group_->versions != nullptr && !group_->versions->Allows(kTemporaryKeys)) {
-    reply.set_outcome(catalogpb::NOT_UPGRADED);
-    return End(std::move(call), std::string());
-  }
   if (read.has_assume_role() && !call->has_end) return AssumeRole(std::move(call));
   if (read.has_find_expired()) {
     if (group_->cluster && !MayDeleteByAge(group_->store, *group_->cluster)) {
@@ -318,8 +301,7 @@ void StoreProxy::Answer(Call call) {
     const std::optional<int64_t> reached = group_->clock.ReachedMs();
     if (!reached) return End(std::move(call), ClocksInDoubt());
     read.mutable_find_expired()->set_time(*reached);
-    read.mutable_find_expired()->set_foresees(group_->versions != nullptr &&
-                                              group_->versions->Allows(kQuietBuckets));
+    read.mutable_find_expired()->set_foresees(true);
   }
   Result<Unfinished> rest = BeginRead(group_->store, read, call->fetches >= kMaxFetches, &reply,
                                       group_->directory, temporary ? group_->clock.NowMs() : 0);

@@ -54,8 +54,7 @@ class StoreProxy {
 
   void Attach(replica::Replica& replica, mvcc::Store& store, mvcc::SortedFiles* files,
               const membership::MajorityClock& clock);
-  void Follow(const auth::Directory& directory, const version::Versions& versions,
-              ClusterId cluster);
+  void Follow(const auth::Directory& directory, ClusterId cluster);
   void SetSignOn(const SignOnByToken& sign_on) { sign_on_ = sign_on; }
   void SetServes(bool serves);
   void Detach();
@@ -79,7 +78,6 @@ class StoreProxy {
     mvcc::SortedFiles* const files;
     const membership::MajorityClock& clock;
     const auth::Directory* directory = nullptr;
-    const version::Versions* versions = nullptr;
     std::optional<ClusterId> cluster;
     bool serves = false;
     bool sweeping = false;

@@ -6,6 +6,7 @@
 #include <set>
 #include <string_view>
 
+#include "src/objects/ledger/old_formats.h"
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
@@ -60,7 +61,7 @@ uint32_t LeastUnrecordedCopies(uint32_t scheme, const NodeRecords& nodes) {
 }  // namespace
 
 void NoteAbsences(const NodeRecords& nodes, pb::ExtentRecord* extent) {
-  if (!SharesMachines(nodes)) return;
+  if (PredatesFormat6(nodes)) return;
   bool changed = false;
   for (pb::Copy& copy : *extent->mutable_copies()) {
     if (copy.state() != pb::Copy::GOOD || FindDisk(nodes, copy.disk()).up()) continue;

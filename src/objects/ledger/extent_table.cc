@@ -11,6 +11,7 @@
 #include "src/base/probe.h"
 #include "src/objects/ledger/absence.h"
 #include "src/objects/ledger/new_extent.h"
+#include "src/objects/ledger/old_formats.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/ledger/unswept.h"
 
@@ -56,7 +57,7 @@ void EraseCopies(pb::ExtentRecord* record, Predicate erased) {
 // makes such a stand-in while the machine of `copy` is lost. Null: there is none.
 pb::Copy* FindStandIn(pb::ExtentRecord* record, const NodeRecords& nodes, const pb::Copy& copy) {
   const FoundDisk home = FindDisk(nodes, copy.disk());
-  if (!SharesMachines(nodes) || home.disk == nullptr || !Stays(*home.disk) ||
+  if (PredatesFormat6(nodes) || home.disk == nullptr || !Stays(*home.disk) ||
       FindGoodCopy(record, copy.disk()) != nullptr)
     return nullptr;
   pb::Copy* newest = nullptr;
@@ -85,7 +86,7 @@ void Admit(pb::ExtentRecord& record, const NodeRecords& nodes, pb::Copy* copy) {
   }
   const pb::NodeRecord* node = FindDisk(nodes, copy->disk()).node;
   bool surplus = GoodCopies(record) >= kMaxCopies;
-  const bool needed = SharesMachines(nodes) && !HasAllCopies(record, nodes);
+  const bool needed = !PredatesFormat6(nodes) && !HasAllCopies(record, nodes);
   uint32_t beside = 0;
   for (const pb::Copy& other : record.copies()) {
     if (other.state() != pb::Copy::GOOD || FindDisk(nodes, other.disk()).node != node) continue;
@@ -180,8 +181,7 @@ bool DropSurplus(pb::ExtentRecord* record, const NodeRecords& nodes) {
 bool IsLeftOver(const pb::ExtentRecord& extent, const pb::Copy& copy, const NodeRecords& nodes) {
   const bool of_repair = copy.state() == pb::Copy::PENDING && !IsMove(copy) && !IsRecoding(copy);
   const bool uncollected = copy.state() == pb::Copy::DAMAGED && !extent.waiting();
-  // Before format version 6, a member of 0.4.0 may apply the command too, and would change nothing.
-  return (of_repair || uncollected) && extent.session() == 0 && SharesMachines(nodes) &&
+  return (of_repair || uncollected) && extent.session() == 0 && !PredatesFormat6(nodes) &&
          HasAllCopies(extent, nodes);
 }
 
@@ -299,7 +299,7 @@ void ExtentTable::RemoveReference(uint64_t extent, const pb::Slice* slice) {
   if (entry == nullptr) return;
   const bool forgets_others = MUTATION("objects-other-owner-ignored");
   entry->record.set_references(forgets_others ? 0 : entry->record.references() - 1);
-  if (slice != nullptr && txn_.state().shares_machines() && entry->record.session() == 0 &&
+  if (slice != nullptr && !PredatesFormat6(txn_.state()) && entry->record.session() == 0 &&
       !IsDead(entry->record)) {
     NoteRemoval(*slice, &entry->record);
   } else {
@@ -686,7 +686,7 @@ void ExtentTable::Collected(const Command::Collected::Item& item) {
     return done.state() == pb::Copy::GOOD && FindGoodCopy(&record, done.disk()) == nullptr;
   };
   const bool unread = item.unread() || absl::c_any_of(item.confirmed(), no_longer_good);
-  if (unread && SharesMachines(nodes_.all()) && NeedsReadBeforeDrop(record, nodes_.all())) return;
+  if (unread && !PredatesFormat6(nodes_.all()) && NeedsReadBeforeDrop(record, nodes_.all())) return;
   // Copies are given up only for others that have just answered, on disks whose files are known.
   pb::ExtentRecord smaller = record;
   if (!DropSurplus(&smaller, nodes_.all())) {
@@ -709,8 +709,8 @@ void ExtentTable::Save() {
       for (pb::Copy& copy : *record.mutable_copies()) copy.set_state(pb::Copy::DROPPED);
     }
     Remeasure(nodes_.all(), &record);
-    record.set_tallied(txn_.state().shares_machines());
-    if (KnowsPacking(txn_.state())) {
+    record.set_tallied(!PredatesFormat6(txn_.state()));
+    if (!PredatesFormat6(txn_.state())) {
       record.set_reclaimable_blocks(ReclaimableBlocks(record));
       // The collector has left the data alone meanwhile.
       entry.collect |= record.has_stripe() && entry.stored.other_parity && !HasOtherParity(record);

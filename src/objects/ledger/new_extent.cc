@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "src/objects/ledger/old_formats.h"
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
@@ -35,8 +36,7 @@ Result<NewExtent> PlaceNewStripe(const pb::LedgerCommand::CreateExtent& request,
 
 Result<NewExtent> PlaceNewExtent(const pb::LedgerCommand::CreateExtent& request,
                                  const pb::LedgerState& state, const NodeRecords& nodes) {
-  // Until then, a member of 0.4.0 may apply this command too, and would make a chain.
-  if (request.stripe() && SharesMachines(nodes)) return PlaceNewStripe(request, state, nodes);
+  if (request.stripe() && !PredatesFormat6(nodes)) return PlaceNewStripe(request, state, nodes);
   Result<std::vector<uint64_t>> disks = ChooseChain(request, nodes);
   if (!disks.ok()) return disks.status();
   if (state.awaits_machines() && disks->size() <= CopiesOnAMachine(nodes)) {

@@ -6,6 +6,7 @@
 
 #include "src/base/mutation.h"
 #include "src/objects/ledger/absence.h"
+#include "src/objects/ledger/old_formats.h"
 
 namespace cairn::objects {
 namespace {
@@ -142,7 +143,7 @@ Status NodeTable::Register(const pb::NodeRecord& started) {
     return {StatusCode::kInvalidArgument, Reason::kOther,
             "a node needs a name and an address, and each of its disks an id"};
   }
-  if (txn_.state().refuses_twins()) {
+  if (!PredatesFormat5(txn_.state())) {
     if (Status s = RefuseTwins(started); !s.ok()) return s;
   }
   std::vector<pb::NodeRecord> nodes = Unshare();

@@ -13,6 +13,7 @@
 #include "src/base/mutation.h"
 #include "src/base/random.h"
 #include "src/objects/ledger/absence.h"
+#include "src/objects/ledger/old_formats.h"
 #include "src/objects/ledger/stripes.h"
 
 namespace cairn::objects {
@@ -242,8 +243,7 @@ std::optional<uint64_t> ChooseTarget(const pb::ExtentRecord& extent, const NodeR
 uint32_t KeptDiskCopies(const std::string& name, const pb::LedgerState& state,
                         const NodeRecords& nodes, uint32_t chosen) {
   const auto own = std::ranges::find(nodes, name, &pb::NodeRecord::name);
-  if (own == nodes.end() || !SharesMachines(nodes) || state.awaits_machines() ||
-      CountMachines(nodes) >= own->disk_copies())
+  if (own == nodes.end() || state.awaits_machines() || CountMachines(nodes) >= own->disk_copies())
     return 0;
   return chosen == 0 || chosen >= own->disk_copies() ? own->disk_copies() : 0;
 }
@@ -386,9 +386,8 @@ Result<std::vector<uint64_t>> ChooseChain(const pb::LedgerCommand::CreateExtent&
   const uint32_t least = wanted == kMaxCopies || (wanted == 2 && request.never_alone()) ? 2 : 1;
   Random random(request.random());
   std::vector<FoundDisk> chain;
-  // Until then, a member of 0.4.0 may apply this command too, and would ignore them.
   std::vector<uint64_t> busy;
-  if (SharesMachines(nodes)) busy.assign(request.beside().begin(), request.beside().end());
+  if (!PredatesFormat6(nodes)) busy.assign(request.beside().begin(), request.beside().end());
   const auto add = [&](DiskFilter allowed) {
     return AddDisk(nodes, allowed, sharing, random, &chain, /*repaired=*/nullptr, busy);
   };
@@ -460,7 +459,7 @@ std::optional<uint64_t> PlanRepair(const pb::ExtentRecord& extent, const NodeRec
     if (target && !FindDisk(nodes, *target).disk->full()) return target;
   }
   return ChooseTarget(extent, nodes, std::move(counting),
-                      SharesMachines(nodes) ? SIZE_MAX : sharing, avoided);
+                      /*sharing=*/SIZE_MAX, avoided);
 }
 
 uint32_t FragmentToRepair(const pb::ExtentRecord& extent, const NodeRecords& nodes) {

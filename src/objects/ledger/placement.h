@@ -12,15 +12,12 @@
 
 #include "proto/cairn/ledger.pb.h"
 #include "src/base/status.h"
-#include "src/cluster/version/version.h"
 #include "src/objects/extent.h"
 #include "src/objects/ledger/nodes.h"
 
 namespace cairn::objects {
 
 inline constexpr uint32_t kMaxCopies = 3;
-// The command `share_machines`.
-inline constexpr version::Version kSharedMachines = version::kSixth;
 
 Place PlaceOf(const pb::Copy& copy, const NodeRecords& nodes);
 
@@ -39,10 +36,6 @@ inline bool Stays(const pb::DiskRecord& disk) {
 // Those with a disk that no operator drains.
 uint32_t CountMachines(const NodeRecords& nodes);
 uint32_t CountDisks(const NodeRecords& nodes);
-// Whether a repair may put a second whole copy on one of several machines.
-inline bool SharesMachines(const NodeRecords& nodes) {
-  return !nodes.empty() && nodes.front().shares_machines();
-}
 // How many copies of an extent a machine always may have. More than 1 only if it is the only one.
 uint32_t CopiesOnAMachine(const NodeRecords& nodes);
 // One for each machine, or for some disks of the first machine. Within [1, kMaxCopies].

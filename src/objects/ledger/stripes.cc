@@ -14,6 +14,7 @@
 #include "src/base/check.h"
 #include "src/base/mutation.h"
 #include "src/objects/ledger/absence.h"
+#include "src/objects/ledger/old_formats.h"
 
 namespace cairn::objects {
 namespace {
@@ -189,7 +190,7 @@ pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& node
 }
 
 pb::Stripe MeasureSpread(const pb::ExtentRecord& extent, const NodeRecords& nodes) {
-  if (extent.has_stripe() || !SharesMachines(nodes)) return {};
+  if (extent.has_stripe() || PredatesFormat6(nodes)) return {};
   const pb::Stripe spread = MeasureStripe(extent, nodes);
   return spread.zones() < spread.disks() ? spread : pb::Stripe();
 }
@@ -208,8 +209,7 @@ pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes) {
   pb::Stripe weakest;
   weakest.set_disks(good);
   weakest.set_machines(std::min(good, CountMachines(nodes)));
-  weakest.set_zones(state.shares_machines() ? std::min(zones, good)
-                                            : zones - std::min(zones, wanted - good));
+  weakest.set_zones(std::min(zones, good));
   const auto lower = [&](const pb::Stripe& stripe) {
     weakest.set_disks(std::min(weakest.disks(), stripe.disks()));
     weakest.set_machines(std::min(weakest.machines(), stripe.machines()));

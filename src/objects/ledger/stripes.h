@@ -31,8 +31,6 @@ inline uint32_t GenerationIn(const pb::LedgerCommand::Recode& recode, uint32_t i
 
 // ---- Dead blocks. `live` counts the blocks of the extent.
 
-// Packing came with format version 6, like the command `share_machines`.
-inline bool KnowsPacking(const pb::LedgerState& state) { return state.shares_machines(); }
 Layout LayoutOf(const pb::ExtentRecord& extent);
 // The blocks of its file that a copy or fragment must have.
 std::vector<BlockRange> KeptBlocks(const pb::ExtentRecord& extent, const pb::Copy& copy,
@@ -75,7 +73,7 @@ pb::Stripe MeasureStripe(const pb::ExtentRecord& extent, const NodeRecords& node
 // The same for whole copies. All 0: each has a zone of its own, or the ledger does not record this.
 pb::Stripe MeasureSpread(const pb::ExtentRecord& extent, const NodeRecords& nodes);
 bool AreAlike(const pb::Stripe& a, const pb::Stripe& b);
-// The least of each figure. Before format version 6, copies are taken to have reached their zones.
+// The least of each figure.
 pb::Stripe FindWeakest(const pb::LedgerState& state, const NodeRecords& nodes);
 
 // A copy or fragment that answers. The ranges count within its file.

@@ -168,8 +168,7 @@ env::Routine<Result<AuditOutcome>> AuditCopies(ManagerContext& context, uint64_t
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth) {
   Result<AuditOutcome> outcome = co_await AuditCopies(context, number, depth, kEveryDisk);
-  if (!outcome.ok() || depth == AuditDepth::kGoodCopies || !RecordsLosses(context.state()))
-    co_return outcome;
+  if (!outcome.ok() || depth == AuditDepth::kGoodCopies) co_return outcome;
   pb::LedgerCommand command;
   pb::LedgerCommand::Loss& loss = *command.mutable_loss();
   loss.set_extent(number);

@@ -24,12 +24,6 @@ struct AuditOutcome {
 };
 using AuditOutcomes = std::map<uint64_t, AuditOutcome>;  // by extent
 
-// The ledger refuses twins from format version 5 on, which also has the command Loss.
-inline bool RecordsLosses(const pb::LedgerState& state) { return state.refuses_twins(); }
-inline Status NeedsFifthFormat() {
-  return {StatusCode::kFailedPrecondition, "this needs format version 5; upgrade all members"};
-}
-
 // If all copies have answered, the ledger gets the lost blocks. An error comes from the store.
 env::Routine<Result<AuditOutcome>> Audit(ManagerContext& context, uint64_t number,
                                          AuditDepth depth);

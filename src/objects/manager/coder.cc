@@ -22,10 +22,9 @@ constexpr int kRestPerCodingPass = 9;
 constexpr env::Duration kShortCodingRest = env::seconds(2);
 // After fewer refusals, the collector may just be about to make room.
 constexpr int kLastingRefusals = 2;
-constexpr env::Duration kPackingCheckedFor = env::seconds(10);
 
-Layout ChooseLayout(Scheme scheme, const std::vector<BlockRange>& live, bool may_pack) {
-  return may_pack && IsSparse(scheme, live) ? Layout(scheme, live) : Layout(scheme);
+Layout ChooseLayout(Scheme scheme, const std::vector<BlockRange>& live) {
+  return IsSparse(scheme, live) ? Layout(scheme, live) : Layout(scheme);
 }
 
 // A stripe is slower to read and to repair, so it must save a fifth.
@@ -147,21 +146,6 @@ env::Routine<Status> MakeAndVerify(ManagerContext& context, MakeOrder order, con
   co_return OkStatus();
 }
 
-// A node of 0.4.0 makes only its own file, and does not test parity. So the first fragment is decoded
-// from the last k, which include all parity.
-env::Routine<Status> MakeOneByOne(ManagerContext& context, const MakeOrder& all,
-                                  const Layout& layout) {
-  Status made;
-  for (size_t i = all.to.size(); i-- > 0 && made.ok();) {
-    std::vector<Place> from = all.from;
-    if (i == 0 && all.encodes) from.assign(all.to.begin() + layout.scheme().parity, all.to.end());
-    const env::Routine<Status> making =
-        MakeAndVerify(context, OrderOfOneFile(all.extent, all.to[i], from, all.live, {}), layout);
-    made = co_await making;
-  }
-  co_return made;
-}
-
 }  // namespace
 
 Coder::Coder(ManagerContext& context, background::Runner& runner, const Repairs& repairs)
@@ -190,9 +174,9 @@ void Coder::NoteChanges() {
   needs_reserve_ = short_of_room_ && HasFullDisk(SpreadDisks(Scheme::Of(scheme_).width(),
                                                              /*seed=*/0, context_.nodes()),
                                                  context_.nodes());
-  const std::string situation = absl::StrCat(
-      scheme_, " ", widest_, " ", state.coding().after_ms(), " ", state.cluster(), " ",
-      state.coding().least_blocks(), " ", state.shares_machines(), short_of_room_ ? " short" : "");
+  const std::string situation =
+      absl::StrCat(scheme_, " ", widest_, " ", state.coding().after_ms(), " ", state.cluster(), " ",
+                   state.coding().least_blocks(), short_of_room_ ? " short" : "");
   // A command of a former leader may have begun a conversion, which keeps the extent from moving.
   const bool unattended = running_.empty() && state.recoding_extents() > 0;
   if (std::exchange(situation_, situation) != situation || unattended) job_.RunSoon();
@@ -225,36 +209,16 @@ bool Coder::ShouldUncode(const pb::ExtentRecord& extent) const {
 }
 
 bool Coder::MayPack(const pb::ExtentRecord& extent) const {
-  return KnowsPacking(context_.state()) && ShouldPack(extent) && !extent.waiting() &&
-         HasAllCopies(extent, context_.nodes());
-}
-
-// The members' format version says nothing about data nodes.
-env::Routine<Status> Coder::CheckPacking() {
-  if (context_.now() < packing_expires_) co_return packing_;
-  std::vector<env::Future<Status>> answers;
-  for (const pb::NodeRecord& node : context_.nodes()) {
-    const auto up = std::ranges::find(node.disks(), pb::DiskRecord::UP, &pb::DiskRecord::state);
-    if (!node.standalone() || up == node.disks().end()) continue;
-    context_.parts.nodes.CheckPacking({DiskId(up->id()), 0, {node.address()}},
-                                      answers.emplace_back().Setter());
-  }
-  Status known;
-  for (const env::Future<Status>& answer : answers) {
-    const Status status = co_await answer;
-    if (status.code() == StatusCode::kUnimplemented) known = status;
-  }
-  packing_expires_ = context_.now() + kPackingCheckedFor;
-  co_return packing_ = known;
+  return ShouldPack(extent) && !extent.waiting() && HasAllCopies(extent, context_.nodes());
 }
 
 Status Coder::PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
-                         bool may_pack, Recode* recode) const {
+                         Recode* recode) const {
   const NodeRecords& nodes = context_.nodes();
   const pb::Coding& coding = context_.state().coding();
   const Scheme best = ChooseScheme(coding, nodes);
   for (Scheme scheme = best;; scheme = ChooseScheme(coding, nodes, scheme.width() - 1)) {
-    const Layout layout = ChooseLayout(scheme, live, may_pack);
+    const Layout layout = ChooseLayout(scheme, live);
     if (!SavesEnough(layout, live)) {
       if (scheme == best) return OkStatus();
       break;
@@ -325,8 +289,7 @@ void Coder::PlanPacking(const pb::ExtentRecord& extent, Recode* recode) const {
 
 env::Routine<Status> Coder::Pass() {
   const bool idle = context_.frozen() || (scheme_ == 0 && context_.state().stripes().empty());
-  if (!RecordsLosses(context_.state()) || (idle && context_.state().recoding_extents() == 0))
-    co_return OkStatus();
+  if (idle && context_.state().recoding_extents() == 0) co_return OkStatus();
   const env::Time began = context_.now();
   const std::string situation = situation_;
   bool uncodes = false;
@@ -410,18 +373,16 @@ env::Routine<Status> Coder::Convert(uint64_t number, const pb::ExtentRecord& ext
 // Only a new stripe needs `live` for this. Otherwise the records spare the scan of the references.
 env::Routine<Status> Coder::Plan(uint64_t number, const pb::ExtentRecord& extent, Recode* recode,
                                  std::vector<BlockRange>* live) {
-  Status packing(StatusCode::kFailedPrecondition, "packing needs format version 6");
-  if (KnowsPacking(context_.state())) packing = co_await CheckPacking();
   if (!extent.has_stripe()) {
     Result<std::vector<BlockRange>> found = co_await context_.ReadLiveBlocks(number);
     if (!found.ok() || found->empty()) co_return found.status();
     *live = *std::move(found);
-    co_return PlanStripe(extent, *live, packing.ok(), recode);
+    co_return PlanStripe(extent, *live, recode);
   }
   const Status uncoding = ShouldUncode(extent) ? PlanCopies(extent, recode) : OkStatus();
   if (!recode->disks().empty() || !MayPack(extent)) co_return uncoding;
-  if (packing.ok()) PlanPacking(extent, recode);
-  co_return packing;
+  PlanPacking(extent, recode);
+  co_return OkStatus();
 }
 
 env::Routine<Status> Coder::MakeFiles(const Recode& recode, const pb::ExtentRecord& extent,
@@ -439,9 +400,7 @@ env::Routine<Status> Coder::MakeFiles(const Recode& recode, const pb::ExtentReco
   }
   order.from = SourcesOf(extent, order.to[0].generation, context_.nodes());
   const env::Routine<Status> making = MakeAndVerify(context_, order, layout);
-  const Status made = co_await making;
-  if (made.code() != StatusCode::kUnimplemented || recode.packs()) co_return made;
-  co_return co_await MakeOneByOne(context_, order, layout);
+  co_return co_await making;
 }
 
 }  // namespace cairn::objects

@@ -28,11 +28,9 @@ class Coder {
   bool MayCode(uint64_t number, const pb::ExtentRecord& extent) const;
   bool ShouldUncode(const pb::ExtentRecord& extent) const;
   bool MayPack(const pb::ExtentRecord& extent) const;
-  // Whether all data nodes can read and repair packed stripes.
-  env::Routine<Status> CheckPacking();
   // These set the scheme and the disks. Without disks, the conversion waits.
   Status PlanStripe(const pb::ExtentRecord& extent, const std::vector<BlockRange>& live,
-                    bool may_pack, Recode* recode) const;
+                    Recode* recode) const;
   Status PlanCopies(const pb::ExtentRecord& extent, Recode* recode) const;
   void PlanPacking(const pb::ExtentRecord& extent, Recode* recode) const;
   env::Routine<Status> Plan(uint64_t number, const pb::ExtentRecord& extent, Recode* recode,
@@ -58,8 +56,6 @@ class Coder {
   // The ledger has no times. So a leader notes when it saw which number.
   std::deque<std::pair<uint64_t, env::Time>> young_;
   uint64_t old_up_to_ = 0;
-  Status packing_;  // from CheckPacking
-  env::Time packing_expires_;
   env::RoutineSet<uint64_t> running_;
   background::Job job_;
 };

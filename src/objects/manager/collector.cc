@@ -62,8 +62,7 @@ env::Routine<Status> CheckBeforeDrop(ManagerContext& context, const pb::ExtentRe
   } else if (std::cmp_equal(answered, GoodCopies(extent))) {
     co_return co_await CheckGoodCopies(context, item.extent());
   }
-  // Before format version 6, a member of 0.4.0 may apply the command too, and would ignore this.
-  item.set_unread(SharesMachines(context.nodes()));
+  item.set_unread(true);
   co_return OkStatus();
 }
 

@@ -34,7 +34,6 @@ class FakeNodes final : public NodeClient {
     bool stalled = false, read_only = false;
     uint64_t errors = 0;
     bool has_reserve = true;  // otherwise a pull fails without `free_bytes`
-    bool is_old = false;      // its node has release 0.4.0
     bool verifies = true;     // otherwise it fails each order to read a copy through
   };
 
@@ -87,10 +86,6 @@ class FakeNodes final : public NodeClient {
     pulled.push_back(order.extent);
     Later([this, order, done = std::move(done)]() mutable { done(MakeFiles(order)); }, read_time);
   }
-  void CheckPacking(const Place& place, Confirm done) override {
-    Order(place, std::move(done),
-          [](FakeDisk& disk) { return disk.is_old ? TooOld() : OkStatus(); });
-  }
   void Verify(ExtentId extent, const Place& place, std::vector<BlockRange> live,
               Answer<std::vector<BlockRange>> done) override {
     auto read = [this, extent, place, live, done = std::move(done)]() mutable {
@@ -120,7 +115,6 @@ class FakeNodes final : public NodeClient {
 
  private:
   static Status Away() { return {StatusCode::kUnavailable, "away"}; }
-  static Status TooOld() { return {StatusCode::kUnimplemented, "too old"}; }
   MakeOutcome MakeFiles(const MakeOrder& order) {
     const Scheme scheme = Fragment::Of(order.to[0].generation).scheme;
     const Layout layout =
@@ -128,7 +122,6 @@ class FakeNodes final : public NodeClient {
     for (const Place& to : order.to) {
       const FakeDisk& disk = disks[to.disk.value];
       if (!disk.up || disk.read_only) return {Away()};
-      if (disk.is_old && (order.to.size() > 1 || layout.packed())) return {TooOld()};
       if (disk.free_bytes == 0 && !disk.has_reserve)
         return {{StatusCode::kResourceExhausted, "full"}, to.disk};
     }

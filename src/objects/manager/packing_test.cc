@@ -28,14 +28,6 @@ class PackingTest : public ManagerTest {
   void DeleteEverySecond() {
     for (size_t i = 0; i < objects_.size(); i += 2) Drop(objects_[i]);
   }
-  // The last machine becomes a data node of release 0.4.0.
-  void AddOldNode() {
-    nodes_.disks[6].is_old = true;
-    pb::LedgerCommand command;
-    *command.mutable_register_node() = ReadNodes(store())[5];
-    command.mutable_register_node()->set_standalone(true);
-    Must(command);
-  }
   size_t BlocksOnDisks() const {
     size_t count = 0;
     for (const auto& [id, disk] : nodes_.disks) {
@@ -92,19 +84,6 @@ TEST_F(PackingTest, NoDataIsPunchedWhileOtherParityIsOnADisk) {
   nodes_.disks[parity.disk()].read_only = false;
   Run(70);
   EXPECT_LT(blocks.size(), before * 2 / 3);
-}
-
-TEST_F(PackingTest, AnOldDataNodeTakesFragmentsButDelaysPacking) {
-  AddOldNode();
-  Code();
-  ASSERT_EQ(SchemeOf(record()).name(), "4+2");
-  DeleteEverySecond();
-  Run(30);
-  EXPECT_FALSE(record().has_packing());
-  EXPECT_GT(figures().dead_bytes, 8'000'000u);
-  nodes_.disks[6].is_old = false;
-  Run(90);
-  EXPECT_TRUE(record().has_packing());
 }
 
 // If a fragment is slow, such a reader asks the others for the same blocks of their files.

@@ -217,16 +217,12 @@ TEST_F(PlacementTest, AFrozenStoreSpreadsItsCopiesAndKeepsTheOldOnes) {
   EXPECT_EQ(ReadableCopies(Extent(extent.id)).size(), 5u);
 }
 
-TEST_F(PlacementTest, CopiesShareAMachineOnlyAfterTheUpgrade) {
-  for (const uint64_t machine : {1, 2}) AddMachine(machine, 2);
-  Run(7);
+TEST_F(PlacementTest, CopiesShareTheLastMachine) {
+  Build(2, 2);
   const Made extent = Store(1);
   EXPECT_EQ(extent.disks.size(), 2u);
   Power(2, false);
-  Run(80);
-  EXPECT_TRUE(nodes_.pulled.empty());
-  Upgrade();
-  Run(10);
+  Run(90);
   EXPECT_EQ(GoodCopies(Extent(extent.id)), 2u);
 }
 

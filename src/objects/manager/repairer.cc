@@ -60,8 +60,7 @@ env::Routine<> RepairExtent(ManagerContext& context, uint64_t number, background
   }
   const auto is_up = [&](const pb::Copy& c) { return FindDisk(context.nodes(), c.disk()).up(); };
   if (copied.code() == StatusCode::kDataLoss &&
-      std::ranges::all_of(ReadableCopies(*extent), is_up) && extent->lost().empty() &&
-      RecordsLosses(context.state())) {
+      std::ranges::all_of(ReadableCopies(*extent), is_up) && extent->lost().empty()) {
     const Result<AuditOutcome> audit = co_await Audit(context, number, AuditDepth::kAllCopies);
     job.Note(audit.status());
   }

@@ -17,17 +17,6 @@ namespace {
 constexpr size_t kSurveyedAtOnce = 128;
 constexpr uint64_t kNoEnd = UINT64_MAX;
 
-// Before format version 6, only the first good copy on each of several machines counts.
-bool IsSecondOnItsMachine(const pb::ExtentRecord& extent, const pb::Copy& copy,
-                          const NodeRecords& nodes) {
-  if (extent.has_stripe() || SharesMachines(nodes)) return false;
-  const pb::NodeRecord* node = FindDisk(nodes, copy.disk()).node;
-  const auto first = absl::c_find_if(extent.copies(), [&](const pb::Copy& other) {
-    return other.state() == pb::Copy::GOOD && FindDisk(nodes, other.disk()).node == node;
-  });
-  return &*first != &copy && CountMachines(nodes) > 1;
-}
-
 // How an extent's record differs from the disk's state, and from its `files` of that extent.
 std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
                                                              const pb::ExtentRecord& extent,
@@ -55,8 +44,6 @@ std::optional<pb::LedgerCommand::Survey::Item> CompareCopies(uint64_t number,
       if (good || away) item.add_absent(copy.generation());
     } else if (away) {
       item.add_present(copy.generation());
-    } else if (good && IsSecondOnItsMachine(extent, copy, nodes)) {
-      item.add_absent(copy.generation());  // it stays readable until it is replaced
     }
   }
   for (const CopyId& file : files) {

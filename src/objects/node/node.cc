@@ -19,6 +19,7 @@
 #include "src/objects/check/checks.h"
 #include "src/objects/cipher/keys.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/old_formats.h"
 #include "src/objects/ledger/stripes.h"
 #include "src/objects/node/data_loop.h"
 #include "src/objects/node/store_kind.h"
@@ -30,6 +31,10 @@ namespace {
 constexpr env::Duration kProposalTimeout = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
 constexpr env::Duration kNodePollInterval = env::seconds(1);
+constexpr char kOldTokensAdvice[] =
+    "the cluster still accepts node tokens of 0.3.0. Run `cairn node retire-old-tokens` of 0.5.0 "
+    "at "
+    "a member of 0.5.0. Upgrading the last such member also ends them";
 
 class HostedNode final : public Node {
  public:
@@ -62,6 +67,7 @@ class HostedNode final : public Node {
     env_.executor.AssertCurrent();
     std::vector<std::string> all = disks_.unusable;
     if (!twin_.empty()) all.push_back(twin_);
+    if (has_old_tokens_) all.push_back(std::string("for objects: ") + kOldTokensAdvice);
     if (serving_ && !unencrypted_.empty() && AwaitsEncryption())
       all.push_back("--master-key-file: no disk is used until encryption begins; " + unencrypted_);
     return all;
@@ -104,10 +110,12 @@ class HostedNode final : public Node {
   void Submit(const char* step, const pb::LedgerCommand& command,
               std::function<void(const Status&)> done = nullptr);
   void NoteOutcome(const char* step, const Result<std::string>& outcome);
-  void EnableNewRules();
   void FollowRoutes();
   void FollowRoster();
   void StartLedger();
+  bool MaybeUpgradeLedger(const pb::LedgerState& state);
+  bool MayRetireOldTokens();
+  pb::TokenChange FirstTokenChange();
   bool AwaitsEncryption() const;
   void StartEncryption();
   Status StartManager();
@@ -120,16 +128,16 @@ class HostedNode final : public Node {
   member::HostView& host_;
   const ClusterId cluster_;
   NodeOptions options_;
-  const env::Time began_ = env_.executor.Now();
   PortKey key_;
   std::shared_ptr<const Roster> roster_;
   DiskList disks_;
   PortCounters counters_;
   bridge::Routes routes_;
-  uint64_t disk_lists_ = 0;  // how many have come
-  uint64_t registered_ = 0;  // the last of them that the store knows; 0: none of this store
-  std::string twin_;         // why the store refuses them
-  std::string unencrypted_;  // why encryption cannot begin
+  uint64_t disk_lists_ = 0;      // how many have come
+  uint64_t registered_ = 0;      // the last of them that the store knows; 0: none of this store
+  std::string twin_;             // why the store refuses them
+  std::string unencrypted_;      // why encryption cannot begin
+  bool has_old_tokens_ = false;  // see MayRetireOldTokens
   bool ready_ = false;
   env::Timer timer_{env_.executor};
   env::LogLimit errors_, failed_steps_;
@@ -158,13 +166,12 @@ void HostedNode::FollowStore() {
   member::ServiceStore::Options store;
   store.name = kStoreName;
   if (data_) store.clients = "objects";
-  store.since = version::kObjects;
   store.quota_bytes = -1;
   if (data_) {
     store.opened = [this](member::StoreCopy& group) {
       for (Client* client : clients()) {
         client->Attach(group.replica(), group.store(), group.files(), host_.UseClock());
-        client->Follow(group.directory(), group.versions(), cluster_);
+        client->Follow(group.directory(), cluster_);
       }
     };
     store.closing = [this] {
@@ -195,8 +202,9 @@ void HostedNode::Poll() {
   if (!serving_->manager) {
     const pb::LedgerState state = ReadLedgerState(serving_->group.store());
     if (state.store_id() == 0) return StartLedger();
+    if (MaybeUpgradeLedger(state)) return;
     if (state.store_id() != key_.store) {
-      key_ = {cluster_, state.store_id(), state.secret()};
+      key_ = KeyOfToken(serving_->group.store(), cluster_, kMemberId);
       registered_ = 0;
       roster_ = ReadRoster(serving_->group.store(), cluster_, 0);
       if (data_) data_->SetKey(key_, roster_);
@@ -211,12 +219,10 @@ void HostedNode::Poll() {
   if (awaits_clocks) PollAfter(kProposalRetry);
   SetReady(!awaits_clocks && (options_.disks.empty() || registered_ > 0));
   if (disks_.store_id == key_.store) Register();
-  EnableNewRules();
 }
 
 // Only members are trusted to carry the connections of others.
 void HostedNode::FollowRoutes() {
-  if (!serving_->group.versions().Allows(version::kBridges)) return;
   const NodeRecords nodes = ReadNodes(serving_->group.store());
   bridge::Routes routes;
   for (const pb::NodeRecord& node : nodes) routes.targets.push_back({node.address()});
@@ -271,41 +277,53 @@ void HostedNode::NoteOutcome(const char* step, const Result<std::string>& outcom
     background::LogFailure(step, std::string(kStoreName))(outcome);
 }
 
-// Replicas of older releases would apply the later commands by the old rules.
-void HostedNode::EnableNewRules() {
-  member::StoreCopy& group = serving_->group;
-  if (group.replica().leader() != options_.self ||
-      !group.versions().Allows(version::kNewLedgerRules))
-    return;
-  const pb::LedgerState state = ReadLedgerState(group.store());
-  const auto note = std::bind_front(&HostedNode::NoteOutcome, this, "enable new rules for disks");
+// Proposes the next switch to today's rules that the ledger lacks. A new store needs some too, because
+// a member of 0.5.0 would not read them from Start. True: the store must not serve yet.
+bool HostedNode::MaybeUpgradeLedger(const pb::LedgerState& state) {
+  has_old_tokens_ = false;
   pb::LedgerCommand command;
-  if (!state.refuses_twins()) {
+  if (!ReadTokens(serving_->group.store()).old_retired()) {
+    if (!MayRetireOldTokens()) return true;
+    *command.mutable_tokens() = FirstTokenChange();
+  } else if (PredatesFormat5(state)) {
     command.set_refuse_twins(true);
-    Propose(EncodeCommand(command), note);
-  }
-  if (!state.shares_machines() && group.versions().Allows(kSharedMachines)) {
+  } else if (PredatesFormat6(state)) {
     command.set_share_machines(true);
-    Propose(EncodeCommand(command), note);
+  } else {
+    return false;
   }
+  Submit("upgrade the ledger", command);
+  return true;
+}
+
+// Nodes with tokens of 0.3.0 may still work with a member of 0.5.0, and retiring cannot be undone.
+// Members of earlier releases cannot be running beside this one.
+bool HostedNode::MayRetireOldTokens() {
+  has_old_tokens_ = std::ranges::any_of(host_.cluster().speaks, [this](const auto& member) {
+    return member.first != options_.self && member.second.highest == version::kSixth;
+  });
+  if (has_old_tokens_ && errors_.Allow(env_.executor.Now()))
+    log::Error("this member serves no objects", {{"reason", kOldTokensAdvice}});
+  return host_.cluster().serves && !has_old_tokens_;
+}
+
+// Its secret counts only if the members have none yet.
+pb::TokenChange HostedNode::FirstTokenChange() {
+  pb::TokenChange change;
+  change.mutable_members_secret()->resize(kPortSecretBytes);
+  env_.executor.FillSecret(*change.mutable_members_secret());
+  change.set_retire_old(true);
+  return change;
 }
 
 void HostedNode::StartLedger() {
-  std::string secret(kPortSecretBytes, '\0');
-  env_.executor.FillSecret(secret);
   pb::LedgerCommand command;
   command.mutable_start()->set_store_id(env_.executor.random().Next() | 1);
-  command.mutable_start()->set_secret(secret);
-  if (serving_->group.versions().Allows(version::kNodeTokens)) {
-    env_.executor.FillSecret(secret);
-    command.mutable_start()->mutable_tokens()->set_members_secret(secret);
-    command.mutable_start()->mutable_tokens()->set_retire_old(true);
-  }
+  command.mutable_start()->set_secret("unused");  // the format demands one
+  *command.mutable_start()->mutable_tokens() = FirstTokenChange();
   command.mutable_start()->set_cluster(cluster_.value);
   command.mutable_start()->set_awaits_machines(host_.cluster().members.size() != 1);
-  // A store from an earlier release codes nothing until its operator says so.
-  if (serving_->group.versions().Allows(version::kErasureCoding))
-    *command.mutable_start()->mutable_coding() = UsualCoding();
+  *command.mutable_start()->mutable_coding() = UsualCoding();
   Submit("start the ledger", command);
 }
 
@@ -317,15 +335,11 @@ bool HostedNode::AwaitsEncryption() const {
 }
 
 void HostedNode::StartEncryption() {
-  const Status allowed = serving_->group.versions().Check(version::kEncryption);
   const Result<pb::WrappedKeys> keys =
-      allowed.ok() ? AddDataKey({}, ReadMasterKeys(env_.files, options_.session.master_key_file),
-                                env_.executor)
-                   : allowed;
+      AddDataKey({}, ReadMasterKeys(env_.files, options_.session.master_key_file), env_.executor);
   if (!keys.ok()) {
-    // The members of a new cluster need a moment to agree on their version.
-    if (env_.executor.Now() >= began_ + kProposalTimeout) unencrypted_ = keys.status().message();
-    if (!unencrypted_.empty() && errors_.Allow(env_.executor.Now()))
+    unencrypted_ = keys.status().message();
+    if (errors_.Allow(env_.executor.Now()))
       log::Warn("this member serves no objects until it can encrypt them",
                 {{"reason", keys.status()}});
     return PollAfter(kProposalRetry);
@@ -389,13 +403,8 @@ void HostedNode::Register() {
   node.set_zone(options_.zone);
   node.set_address(OwnAddress());
   for (const pb::DiskRecord& disk : disks_.open) *node.add_disks() = disk;
-  // With a damaged default store, this member may not know the version. A recorded number proves it.
-  const auto has_number = [](const pb::NodeRecord& known) { return known.disk_copies() > 0; };
-  if (serving_->group.versions().Allows(version::kDiskCopies) ||
-      std::ranges::any_of(nodes, has_number)) {
-    node.set_disk_copies(PlanDiskCopies(node, ReadLedgerState(serving_->group.store()), nodes,
-                                        options_.disk_copies, disks_.shares_room));
-  }
+  node.set_disk_copies(PlanDiskCopies(node, ReadLedgerState(serving_->group.store()), nodes,
+                                      options_.disk_copies, disks_.shares_room));
   const auto is_recorded = [&](const pb::NodeRecord& known) {
     return known.name() == node.name() && known.address() == node.address() &&
            known.disk_copies() == node.disk_copies();

@@ -30,7 +30,7 @@ class NodesBase : public member::TrioBase {
       options.speaks.highest = speaks;
       AddStoreKind(options);
       adjust_member_(options);
-      process.Post([this, i, &process] { MakeNode(i, process); });
+      if (makes_nodes_) process.Post([this, i, &process] { MakeNode(i, process); });
       process.OnDeath([this, i] {
         if (nodes_[i] != nullptr) nodes_[i]->Stop();
         built_[i].reset();
@@ -81,6 +81,7 @@ class NodesBase : public member::TrioBase {
   // Builds on the data loop, for example a gateway. The result lives until the member dies.
   std::function<std::shared_ptr<void>(size_t i, const Writer&)> build_;
 
+  bool makes_nodes_ = true;  // false: members that start now only keep the store
   std::array<std::unique_ptr<Node>, kMembers> nodes_;  // null while the member is down
 
  private:

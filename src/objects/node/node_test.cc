@@ -8,7 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/member/service_store.h"
 #include "src/objects/ledger/slices.h"
+#include "src/objects/ledger/tokens.h"
 #include "src/objects/manager/figures.h"
 #include "src/objects/node/node_harness.h"
 
@@ -17,12 +19,17 @@ namespace {
 
 constexpr size_t kObjectBytes = 10'000;
 
+void ExpectTodaysRules(const mvcc::Store& store) {
+  EXPECT_TRUE(ReadTokens(store).old_retired());
+  EXPECT_TRUE(ReadLedgerState(store).refuses_twins());
+  EXPECT_TRUE(ReadLedgerState(store).shares_machines());
+}
+
 class NodeTest : public testing::Test, public NodesBase {
  protected:
   NodeTest() : NodesBase(1) {}
   ~NodeTest() override { End(); }
 
-  bool HasStore() { return processes_[0]->stores().Find(kStoreName) != nullptr; }
   Figures FiguresAt(size_t i) { return ReadFigures(StoreOf(i)->store(), cluster_); }
 
   void Do(catalogpb::Write write) {
@@ -80,7 +87,7 @@ class NodeTest : public testing::Test, public NodesBase {
   }
   // Member 0 has all disks. It restarts with a damaged default store, which has the cluster's
   // version. Returns the lowest version that its store `files` assumes until that is repaired.
-  version::Version ExpectThreeCopiesThroughDamage(version::Version agreed) {
+  version::Version ExpectThreeCopiesThroughDamage() {
     adjust_node_ = [](size_t i, NodeOptions& options) {
       options.disks.clear();
       if (i == 0) options.disks = {"/a", "/b", "/c"};
@@ -93,9 +100,7 @@ class NodeTest : public testing::Test, public NodesBase {
       options.snapshots.fetch.piece_bytes = 16;
       options.snapshots.fetch.bytes_per_second = 16;
     };
-    StartNode(0);
-    StartNode(1);
-    StartNode(2, agreed);
+    for (size_t i = 0; i < kMembers; ++i) StartNode(i);
     EXPECT_TRUE(Until([&] { return StoreOf(1) != nullptr && FiguresAt(1).wanted_copies == 3; }));
     world_.RunFor(env::seconds(5));
     EXPECT_EQ(env::ReplaceFile(hosts_[0]->process()->env().files, "/data/store/damaged", "?"),
@@ -111,16 +116,46 @@ class NodeTest : public testing::Test, public NodesBase {
   }
 };
 
-TEST_F(NodeTest, TheStoreIsMadeOnlyWhenAllMembersSpeakItsVersion) {
+TEST_F(NodeTest, AnOldStoreGetsTodaysRulesOnlyWhenNoMemberMayServeItsOldTokens) {
+  makes_nodes_ = false;
   StartNode(0);
   StartNode(1);
-  StartNode(2, version::kManyGroups);
-  world_.RunFor(env::seconds(20));
-  ASSERT_EQ(members_[0]->versions().agreed(), version::kManyGroups);
-  EXPECT_FALSE(HasStore());
+  StartNode(2, version::kSixth);
+  ASSERT_TRUE(Until([&] { return processes_[0] != nullptr; }));
+  env::sim::Process& process = *hosts_[0]->process();
+  std::optional<member::ServiceStore> maker;
+  member::StoreCopy* files = nullptr;
+  process.Post([&] {
+    member::ServiceStore::Options options{.name = std::string(kStoreName), .clients = "objects"};
+    options.attach = [&](member::StoreCopy& copy) { files = &copy; };
+    maker.emplace(*processes_[0], std::move(options));
+  });
+  ASSERT_TRUE(Until([&] { return files != nullptr && files->replica().leader() != kNobody; }));
+  process.Post([&] {
+    pb::LedgerCommand command;  // as 0.3.0 wrote it
+    command.mutable_start()->set_store_id(1);
+    command.mutable_start()->set_secret("shared");
+    command.mutable_start()->set_cluster(cluster_.value);
+    files->replica().Propose(EncodeCommand(command), process.Now() + env::seconds(5),
+                             [](const Result<std::string>& done) { EXPECT_TRUE(done.ok()); });
+    maker.reset();
+  });
+  ASSERT_TRUE(Until([&] { return ReadLedgerState(files->store()).store_id() != 0; }));
+
+  makes_nodes_ = true;
+  Kill(1);
+  StartNode(1);
+  EXPECT_TRUE(Complains(1, "for objects: the cluster still accepts node tokens of 0.3.0."));
+  world_.RunFor(env::seconds(5));
+  EXPECT_EQ(StoreOf(1), nullptr);
+  EXPECT_FALSE(ReadTokens(files->store()).old_retired());
+  EXPECT_FALSE(ReadLedgerState(files->store()).refuses_twins());
+
   Kill(2);
   StartNode(2);
-  EXPECT_TRUE(Until([&] { return StoreOf(0) && StoreOf(1) && StoreOf(2); }));
+  ASSERT_TRUE(Until([&] { return StoreOf(1) != nullptr; }));
+  ExpectTodaysRules(StoreOf(1)->store());
+  EXPECT_TRUE(nodes_[1]->unusable_disks().empty());
 }
 
 TEST_F(NodeTest, AMemberWithoutDisksAndClientsEmptiesTheTrashWhenItLeads) {
@@ -162,28 +197,20 @@ TEST_F(NodeTest, ANewClusterWaitsForASecondMachineWithDisks) {
   EXPECT_FALSE(state().awaits_machines());
 }
 
-TEST_F(NodeTest, TheDisksOfOneMachineGetCopiesOnceAllMembersKnowOfThat) {
+TEST_F(NodeTest, ANewStoreHasTodaysRulesBeforeItServes) {
   adjust_node_ = [](size_t i, NodeOptions& options) {
     options.disks = i == 0 ? std::vector<std::string>{"/a", "/b"} : std::vector<std::string>();
   };
   StartNode(0);
   StartNode(1);
-  StartNode(2, version::kObjects);
+  StartNode(2, version::kSixth);
   ASSERT_TRUE(Until([&] { return StoreOf(0) != nullptr; }));
-  world_.RunFor(env::seconds(5));
-  EXPECT_EQ(FiguresAt(0).wanted_copies, 1u);
-  EXPECT_FALSE(ReadLedgerState(StoreOf(0)->store()).refuses_twins());
-  Kill(2);
-  StartNode(2);
-  EXPECT_TRUE(Until([&] { return FiguresAt(0).wanted_copies == 2; }));
+  ExpectTodaysRules(StoreOf(0)->store());
+  EXPECT_EQ(FiguresAt(0).wanted_copies, 2u);
 }
 
 TEST_F(NodeTest, AMemberWithADamagedDefaultStoreKnowsTheClustersVersion) {
-  EXPECT_EQ(ExpectThreeCopiesThroughDamage(version::kSeventh), version::kSeventh);
-}
-
-TEST_F(NodeTest, AMemberThatDoesNotKnowTheClustersVersionKeepsItsCopies) {
-  EXPECT_LT(ExpectThreeCopiesThroughDamage(version::kFifth), version::kDiskCopies);
+  EXPECT_EQ(ExpectThreeCopiesThroughDamage(), version::kSeventh);
 }
 
 TEST_F(NodeTest, AClonedFolderIsRefusedAlsoWhileItsOriginalIsMissing) {
@@ -207,7 +234,6 @@ TEST_F(NodeTest, AClonedFolderIsRefusedAlsoWhileItsOriginalIsMissing) {
 
 TEST_F(NodeTest, AMemberWithACloneOfAnothersDiskWaitsUntilItIsEmptied) {
   ASSERT_TRUE(StartNodes());
-  ASSERT_TRUE(Until([&] { return ReadLedgerState(StoreOf(0)->store()).refuses_twins(); }));
   hosts_[1]->disk().Lose("/disk");
   Clone(0, 1, "/disk");
   EXPECT_TRUE(Complains(1, "/disk: it has the identity of /disk of m0"));

@@ -18,13 +18,10 @@ void HoldForBackup(member::HostView& host, member::StoreCopy& group, env::Time d
   pb::LedgerCommand command;
   command.mutable_hold()->set_id(1 + now / std::chrono::hours(1));
   command.mutable_hold()->set_until_ms(milliseconds(now + kBackupHoldTime).count());
-  member::AfterSave after;
-  if (group.versions().Allows(version::kSavedMarks)) {
-    pb::LedgerCommand saved;
-    saved.set_saved(group.env().executor.random().Next() | 1);
-    command.mutable_hold()->set_backup(saved.saved());
-    after = {group.id(), EncodeCommand(saved)};
-  }
+  pb::LedgerCommand saved;
+  saved.set_saved(group.env().executor.random().Next() | 1);
+  command.mutable_hold()->set_backup(saved.saved());
+  const member::AfterSave after{group.id(), EncodeCommand(saved)};
   group.replica().Propose(EncodeCommand(command), deadline,
                           [done = std::move(done), after](const Result<std::string>& held) {
                             done(held.status(), after);

@@ -61,7 +61,6 @@ void ServeExtentKeys(DataNode& node, Session* session) {
   for (const FrameType type : {FrameType::kVisit, FrameType::kPropose, FrameType::kInspect}) {
     node.Serve(type, [giver, type, serve = node.TakeHandler(type)](
                          const Peer& peer, std::string_view fields, Respond respond) mutable {
-      // Data nodes share the secret of the old tokens, so those get none.
       const bool gets_keys = peer.kind == PeerKind::kWorker || peer.kind == PeerKind::kGateway;
       if (type == FrameType::kVisit && gets_keys && giver->LacksKeys()) {
         const Status why(StatusCode::kUnavailable, "this member lacks the master key");

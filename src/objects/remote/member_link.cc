@@ -35,7 +35,7 @@ Result<Contact> TakeVisit(const Result<std::string>& answer, const std::string& 
   Contact contact;
   contact.own_host = HostOfAddress(in.String());
   contact.never_alone = in.U8() != 0;
-  if (port.key.token != kOldTokenId) AdoptRoster(port, DecodeRoster(in.String(), port.key));
+  AdoptRoster(port, DecodeRoster(in.String(), port.key));
   while (!in.rest().empty()) {
     const std::string_view name = in.String();
     const std::string_view address = in.String();
@@ -65,7 +65,7 @@ MemberLink::MemberLink(Port& port, const Token& token, PeerKind use, env::Durati
         Tick();
         return true;
       }) {
-  if (token.key.token != kOldTokenId) port_.authority = this;
+  port_.authority = this;
   Learn({});
   if (use == PeerKind::kGateway) {
     // The leader would answer first, and get all gateways. So each gives another member a tick's lead.
@@ -94,9 +94,7 @@ void MemberLink::Request(PermitRequest request, Done<std::string> done) {
   Call(FrameType::kPermit, EncodeFields(request), std::move(done));
 }
 
-std::string MemberLink::VisitFields() const {
-  return port_.key.token == kOldTokenId ? "" : EncodeFields(use_, RosterVersion(port_));
-}
+std::string MemberLink::VisitFields() const { return EncodeFields(use_, RosterVersion(port_)); }
 
 Status MemberLink::status() const {
   if (has_member()) return OkStatus();

@@ -57,11 +57,7 @@ std::shared_ptr<const Roster> ReadRoster(const mvcc::Store& store, ClusterId clu
   const pb::LedgerState state = ReadLedgerState(store);
   if (state.tokens_version() <= known) return nullptr;
   const pb::Tokens all = ReadTokens(store);
-  Roster roster{state.tokens_version(),
-                all.last_id(),
-                all.members_secret(),
-                all.old_retired() ? "" : state.secret(),
-                {}};
+  Roster roster{state.tokens_version(), all.last_id(), all.members_secret(), {}};
   for (const pb::TokenRecord& token : all.tokens()) {
     if (token.cluster() == cluster.value)
       roster.holders[token.id()] = {token.name(), static_cast<PeerKind>(token.use())};
@@ -71,7 +67,6 @@ std::shared_ptr<const Roster> ReadRoster(const mvcc::Store& store, ClusterId clu
 
 PortKey KeyOfToken(const mvcc::Store& store, ClusterId cluster, uint64_t id) {
   const pb::LedgerState state = ReadLedgerState(store);
-  if (id == kOldTokenId) return {cluster, state.store_id(), state.secret()};
   return {cluster, state.store_id(), TokenSecret(ReadTokens(store).members_secret(), cluster, id),
           id};
 }
@@ -88,9 +83,7 @@ Status CheckOwnCommand(mvcc::Store& store, const Peer& peer, const pb::LedgerCom
   const NodeRecords nodes = ReadNodes(store);
   if (command.has_register_node()) return CheckRegistration(nodes, peer, command.register_node());
   if (!command.has_damage()) return NotOwn();
-  // A worker checks copies itself only while old tokens work.
-  const bool reads_copies = peer.kind == PeerKind::kWorker && !ReadTokens(store).old_retired();
-  return reads_copies || IsDiskOf(peer, nodes, command.damage().disk()) ? OkStatus() : NotOwn();
+  return IsDiskOf(peer, nodes, command.damage().disk()) ? OkStatus() : NotOwn();
 }
 
 Status PermitSearch::ScanReferences(mvcc::Store& store) {

@@ -16,7 +16,7 @@ namespace cairn::objects {
 // Null unless it is newer than the version `known`.
 std::shared_ptr<const Roster> ReadRoster(const mvcc::Store& store, ClusterId cluster,
                                          uint64_t known);
-// With the id 0, that of an old token.
+// With kMemberId, that of the members.
 PortKey KeyOfToken(const mvcc::Store& store, ClusterId cluster, uint64_t id);
 
 Status NotOwn();

@@ -396,28 +396,13 @@ TEST_F(RemoteTest, ARevokedTokenLosesItsOpenConnections) {
 
   Token edited = next;
   edited.key.secret = remote_->port().key.secret;
-  for (const Token& token : {edited, TokenWith(kOldTokenId), next}) {
+  Token shared = next;  // with the secret that the tokens of 0.3.0 had
+  shared.key.token = 0;
+  shared.key.secret = ReadLedgerState(StoreOf(0)->store()).secret();
+  for (const Token& token : {edited, shared, next}) {
     StartExternalClient(token);
     EXPECT_EQ(remote_->status().ok(), token.key.secret == next.key.secret);
   }
-}
-
-TEST_F(RemoteTest, OldTokensWorkUntilTheyAreRetired) {
-  for (size_t i = 0; i < kMembers; ++i) StartNode(i, version::kObjects);
-  ASSERT_TRUE(Until([&] { return StoreOf(0) && StoreOf(1) && StoreOf(2); }));
-  const Token own = NewToken(pb::TokenRecord::WORKER);
-  StartExternalClient(TokenWith(kOldTokenId), PeerKind::kWorker);
-  const std::string block = FirstBlockOf(UploadOutside("bytes").extent);
-  EXPECT_EQ(CodeOf(FrameType::kRead, block), StatusCode::kOk);
-  pb::LedgerCommand command;
-  command.mutable_tokens()->set_retire_old(true);
-  EXPECT_EQ(CodeOf(command), kDenied);
-  Change(command.tokens());
-  world_.RunFor(env::seconds(2));
-  EXPECT_NE(CodeOf(FrameType::kRead, block), StatusCode::kOk);
-  EXPECT_EQ(remote_->status().code(), StatusCode::kUnauthenticated);
-  StartExternalClient(own, PeerKind::kWorker);
-  EXPECT_EQ(UploadOutside("bytes").length, 5U);
 }
 
 TEST_F(RemoteTest, ADataNodeReachesNothingOfOtherDisks) {
@@ -517,6 +502,8 @@ TEST(TokenFile, SurvivesAnEditorButNotTheLossOfItsEnd) {
   for (size_t size = 0; size + 1 < text.size(); ++size)
     EXPECT_FALSE(ParseToken(text.substr(0, size)).ok()) << size;
   EXPECT_FALSE(ParseToken(text + text).ok());
+  const std::string old = std::string(text).erase(text.find("id: 12\n"), 7);
+  EXPECT_EQ(ParseToken(old).status().message(), "it is a token of 0.3.0, and those work no more");
 }
 
 }  // namespace

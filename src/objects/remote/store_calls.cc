@@ -158,19 +158,17 @@ class StoreServer final : public Authority {
 
   // An answer also shows that this member reaches a leader.
   env::Routine<Bytes> Visit(Peer& peer, const std::string& fields) {
-    std::string head = EncodeFields(peer.address, never_alone_);
-    if (!fields.empty()) {
-      PeerKind use{};
-      uint64_t known = 0;
-      if (!DecodeFields(fields, &use, &known) || peer.token == 0 || use == PeerKind::kUnused ||
-          use > PeerKind::kGateway)
-        co_return command::Malformed();
-      const Status allowed = co_await CheckUse(peer, use);
-      if (!allowed.ok()) co_return allowed;
-      head += EncodeFields(known < RosterVersion(port_)
-                               ? EncodeRoster(*port_.roster, port_.key.cluster, peer.token)
-                               : "");
-    }
+    PeerKind use{};
+    uint64_t known = 0;
+    if (!DecodeFields(fields, &use, &known) || peer.token == 0 || use == PeerKind::kUnused ||
+        use > PeerKind::kGateway)
+      co_return command::Malformed();
+    const Status allowed = co_await CheckUse(peer, use);
+    if (!allowed.ok()) co_return allowed;
+    const std::string roster = known < RosterVersion(port_)
+                                   ? EncodeRoster(*port_.roster, port_.key.cluster, peer.token)
+                                   : "";
+    const std::string head = EncodeFields(peer.address, never_alone_, roster);
     const std::string question = EncodeInspection(Inspection::kPorts);
     const Bytes ports = co_await Pass(&Client::Inspect, question);
     co_return ports.ok() ? Bytes(head + *ports) : ports;

@@ -47,8 +47,7 @@ std::string FormatToken(const Token& token) {
          "name: " +
          token.name + "\nmembers: " + Join(members, ",") +
          "\ncluster: " + log::Hex(token.key.cluster.value) +
-         "\nstore: " + log::Hex(token.key.store) +
-         (token.key.token == 0 ? "" : "\nid: " + std::to_string(token.key.token)) +
+         "\nstore: " + log::Hex(token.key.store) + "\nid: " + std::to_string(token.key.token) +
          "\nsecret: " + Hex(token.key.secret) + "\n";
 }
 
@@ -71,10 +70,10 @@ Result<Token> ParseToken(std::string_view text) {
   if (token.members.empty()) return BadTokenField("members");
   if (!ParseTokenId(fields["cluster"], &token.key.cluster.value)) return BadTokenField("cluster");
   if (!ParseTokenId(fields["store"], &token.key.store)) return BadTokenField("store");
-  if (fields.contains("id") && !ParseTokenId(fields["id"], &token.key.token, 10))
-    return BadTokenField("id");
   token.key.secret = FromHex(fields[kLastTokenField]).value_or("");
   if (2 * token.key.secret.size() != kSecretDigits) return BadTokenField(kLastTokenField);
+  if (!fields.contains("id")) return Invalid("it is a token of 0.3.0, and those work no more");
+  if (!ParseTokenId(fields["id"], &token.key.token, 10)) return BadTokenField("id");
   return token;
 }
 

@@ -169,8 +169,6 @@ Status RunDataNode(DataNodeFlags flags) {
   env::posix::PosixFileSystem files;
   Result<objects::Token> token = objects::ReadToken(files, flags.token);
   if (!token.ok()) return token.status();
-  if (flags.has_gateway() && token->key.token == 0)
-    return Invalid("a gateway needs a token from `cairn node add NAME --for=gateway`");
   flags.data_dir =
       env::posix::RealPath(flags.data_dir.empty() ? token->name + ".data-node" : flags.data_dir);
   for (const std::string& disk : flags.disks) {

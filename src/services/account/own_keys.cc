@@ -235,7 +235,7 @@ env::Routine<Status> OwnKeys::Propose(const catalogpb::Write& write,
   const bool adds = write.has_add_access_key();
   catalogpb::Batch batch;
   batch.set_time(executor_.UnixNanos() / 1'000'000);
-  batch.set_strict_rights(adds);
+  batch.set_strict_rights(true);
   (*batch.add_writes() = write).mutable_caller()->set_is_operator(true);
   const env::Future<Result<std::string>> applied;
   member::StoreHandle::OfKind(host_, objects::kStoreName)

@@ -21,9 +21,6 @@
 namespace cairn::objects {
 namespace {
 
-// WrappedKeys.seen_masters.
-constexpr version::Version kSeenMasters = version::kSixth;
-
 // The file ends with the key in use. That is a success only if the call repeats a rotation. If a new
 // key is on an earlier line, a script would go on to remove the key in use.
 Result<std::string> AnswerWithoutRotation(const pb::WrappedKeys& present,
@@ -93,10 +90,8 @@ env::Routine<Result<std::string>> TryRotation(Node& node, const std::string& fil
   *unchanged = next->master() == present.master();
   if (*unchanged) co_return AnswerWithoutRotation(present, *masters);
   SyncKeyFile(env.files, file);
-  if (files.versions().Allows(kSeenMasters)) {
-    next->clear_seen_masters();
-    for (const MasterKey& master : *masters) next->add_seen_masters(master.id);
-  }
+  next->clear_seen_masters();
+  for (const MasterKey& master : *masters) next->add_seen_masters(master.id);
   pb::LedgerCommand command;
   *command.mutable_add_key() = *next;
   const env::Future<Status> proposed =

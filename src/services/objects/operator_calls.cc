@@ -38,9 +38,7 @@ Result<catalogpb::WriteReply> OnlyReplyOf(const Result<std::string>& applied) {
   return batch.replies(0);
 }
 
-// The reads and writes that `cairn apply` needs, and the policy of a restored bucket.
-constexpr version::Version kOperatorSettings = version::kSixth;
-
+// The writes that `cairn apply` needs, and the policy of a restored bucket.
 bool ChangesSettings(const catalogpb::Write& write) {
   return write.has_create_bucket() || write.has_set_versioning() || write.has_set_lock_rule() ||
          write.has_set_setting() || write.has_set_policy() || write.has_set_access_block() ||
@@ -54,7 +52,6 @@ bool AsksForSettings(const catalogpb::Read& read) {
 
 // For an access key, the outcome only tells whether the caller's id and serial are right.
 Result<catalogpb::ReadReply> ReadSettingsOf(member::StoreCopy& files, catalogpb::Read read) {
-  if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) return s;
   read.mutable_caller()->set_is_operator(!read.has_get_access_key());
   catalogpb::ReadReply reply;
   const auto begun = BeginRead(files.store(), read, /*waits=*/true, &reply, &files.directory());
@@ -150,8 +147,7 @@ member::StoreCopy* OperatorCalls::FilesFor(const frontend::CallSpec& call) {
 Status OperatorCalls::NotServing() const {
   return {StatusCode::kUnavailable,
           host_.stores().Find(kStoreName) == nullptr
-              ? "the cluster has no store `files`; upgrade all members, and start "
-                "one with --listen-s3-urls"
+              ? "the cluster has no store `files`; start a member with --listen-s3-urls"
               : "its replica of the store `files` does not serve; see `cairn status`"};
 }
 
@@ -201,17 +197,7 @@ OperatorCalls::Later<catalogpb::WriteReply> OperatorCalls::Write(
       write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events()) {
     co_return frontend::MalformedCall();
   }
-  if (ChangesSettings(write)) {
-    if (Status s = files.versions().Check(kOperatorSettings); !s.ok()) co_return s;
-    batch.set_strict_rights(true);
-  }
-  if (write.has_events()) {
-    if (Status s = files.versions().Check(kBucketEvents); !s.ok()) co_return s;
-    batch.set_strict_rights(true);
-  }
-  if (NeedsFifthFormat(write)) {
-    if (Status s = files.versions().Check(version::kNewCatalogWrites); !s.ok()) co_return s;
-  }
+  batch.set_strict_rights(true);
   write.mutable_caller()->set_is_operator(true);
   const bool adds_other_key = write.has_add_access_key() && !IsDefaultKey(write.add_access_key());
   const Result<bool> ends_default_key = adds_other_key ? HasDefaultKey(files.store()) : false;
@@ -275,11 +261,6 @@ OperatorCalls::Later<frontend::Empty> OperatorCalls::SetCoding(
   pb::LedgerCommand command;
   const pb::Coding& coding = *command.mutable_coding() = call.request;
   if (coding.after_ms() > kLongestWaitMs) co_return Invalid("--after must be at most a year");
-  // A new cluster agrees on its version within a moment.
-  if (!files.versions().Allows(version::kErasureCoding)) {
-    co_return Status(StatusCode::kUnavailable,
-                     "erasure coding needs format version 5; upgrade all members");
-  }
   const Scheme scheme = Scheme::Of(coding.scheme());
   if (scheme.coded() && ChooseScheme(coding, ReadNodes(files.store())) != scheme) {
     co_return Status(
@@ -360,7 +341,7 @@ OperatorCalls::Later<std::string> OperatorCalls::ChangeTokens(
     member::StoreCopy& files, const frontend::Incoming<calls::kChangeTokens>& call) {
   pb::LedgerCommand command;
   pb::TokenChange& change = *command.mutable_tokens() = call.request;
-  Token token{change.add().name(), KeyOfToken(files.store(), cluster_, 0), {}};
+  Token token{change.add().name(), {}, {}};
   if (change.has_add()) {
     if (Status s = CheckNodeName(token.name); !s.ok()) co_return s;
     for (const pb::NodeRecord& node : ReadNodes(files.store())) {
@@ -373,21 +354,9 @@ OperatorCalls::Later<std::string> OperatorCalls::ChangeTokens(
     change.mutable_add()->set_cluster(cluster_.value);
     change.mutable_add()->set_created_ms(host_.UseClock().NowMs());
   }
-  // A restored cluster has such records before it has agreed on their version.
-  const bool has_records = ReadLedgerState(files.store()).tokens_version() > 0;
-  if (Status s = files.versions().Check(version::kNodeTokens); !s.ok() && !has_records) {
-    const bool old_will_do = change.has_add() && change.add().use() == pb::TokenRecord::UNUSED;
-    if (!old_will_do) co_return s;
-    co_return FormatToken(token);
-  }
   const bool replaces = change.members_secret().size() == kLaterSecretBytes;
   if (Status s = replaces ? files.versions().Check(kLaterSecrets) : OkStatus(); !s.ok())
     co_return s;
-  if (replaces && !ReadTokens(files.store()).old_retired()) {
-    co_return Status(StatusCode::kFailedPrecondition,
-                     "the tokens of 0.3.0 would still open everything; first run `cairn node "
-                     "retire-old-tokens`");
-  }
   change.mutable_members_secret()->resize(replaces ? kLaterSecretBytes : kPortSecretBytes);
   host_.executor().FillSecret(*change.mutable_members_secret());
   const env::Future<Result<std::string>> proposal;

@@ -66,7 +66,6 @@ void AddCoding(const Figures& figures, cairnpb::Objects* report) {
 }
 
 void AddTokens(const pb::Tokens& all, ClusterId cluster, cairnpb::Objects* report) {
-  report->set_old_tokens(!all.old_retired());
   for (const pb::TokenRecord& token : all.tokens()) {
     const auto& named = report->outdated_tokens();
     if (token.cluster() != cluster.value && named.size() < 8 &&
@@ -155,15 +154,6 @@ cairnpb::Objects ReportOf(const mvcc::Store& files, ClusterId cluster) {
 }
 
 void AddRisksOfTokens(const cairnpb::Objects& objects, monitor::Risks* risks) {
-  if (objects.old_tokens()) {
-    risks->push_back({"tokens of 0.3.0 still work",
-                      "tokens",
-                      {cairnpb::Problem::NOTE, "old_tokens",
-                       "Tokens of release 0.3.0 still work. Their secret opens the bytes of all "
-                       "objects and files, and each node learns it.",
-                       "Start each data node and worker with a new token. Then run:",
-                       "docs/operating/tokens.md#tokens-of-030", "cairn node retire-old-tokens"}});
-  }
   if (objects.outdated_tokens().empty()) return;
   const std::vector names(objects.outdated_tokens().begin(), objects.outdated_tokens().end());
   risks->push_back(

@@ -81,11 +81,8 @@ class RunningObjects final : public frontend::Running {
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->mutable_machine()->set_zone(zone_);
-    if (member::StoreCopy* files = node_.store()) {
+    if (member::StoreCopy* files = node_.store())
       *vitals->mutable_objects() = ReportOf(files->store(), node_.host().cluster().id);
-      if (!files->versions().Allows(version::kNodeTokens))
-        vitals->mutable_objects()->clear_old_tokens();
-    }
     for (const std::string& disk : node_.unusable_disks())
       vitals->add_unusable_disks(monitor::Printable(disk));
   }

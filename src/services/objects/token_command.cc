@@ -6,7 +6,6 @@
 #include <array>
 
 #include "proto/cairn/ledger.pb.h"
-#include "proto/cairn/monitor.pb.h"
 #include "src/base/invalid.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/real_env.h"
@@ -24,20 +23,6 @@ using pb::Tokens;
 
 constexpr std::array<std::string_view, TokenRecord::Use_ARRAYSIZE> kTokenUses = {
     "unused", "data-node", "worker", "gateway"};
-
-Result<Tokens> AskForTokens(RootClient& cluster) {
-  // A member of 0.3.0 lacks the call, and Ask would wait for a newer one.
-  if (const auto found = cluster.Ask(calls::kFigures); !found.ok()) return found.status();
-  Result<Tokens> all = cluster.Tell(calls::kTokens);
-  if (all.status().code() == StatusCode::kUnimplemented) return Tokens();
-  return all.ok() ? all : cluster.Ask(calls::kTokens);
-}
-
-std::string NoteOnOldTokens(const Tokens& all) {
-  return all.old_retired() ? ""
-                           : "Tokens of 0.3.0 still work, and each node has learnt their secret.\n"
-                             "See docs/operating/tokens.md#tokens-of-030\n";
-}
 
 bool HasEarlierSecret(const Tokens& all, const TokenRecord& token) {
   return token.cluster() != 0 && token.id() < SecretOfId(all.members_secret(), kMemberId).first_id;
@@ -62,8 +47,7 @@ Printed EndTokens(RootClient& cluster, const Tokens& all, const std::string& nam
   Printed ended = cluster.Ask(calls::kChangeTokens, change);
   if (!ended.ok()) return ended;
   const auto count = id != 0 ? 1 : std::ranges::count(all.tokens(), name, &TokenRecord::name);
-  return "revoked " + monitor::Counted(count, "token", "tokens") + " of " + name + "\n" +
-         NoteOnOldTokens(all);
+  return "revoked " + monitor::Counted(count, "token", "tokens") + " of " + name + "\n";
 }
 
 }  // namespace
@@ -80,7 +64,7 @@ Printed AddNode(RootClient& cluster, const Invocation& call) {
   }
   const std::string path = call.Has("token") ? call.Get("token") : name + ".token";
   // The cluster comes first, since it may take long. The token comes last, so none is made in vain.
-  if (const Result<Tokens> all = AskForTokens(cluster); !all.ok()) return all.status();
+  if (const Result<Tokens> all = cluster.Ask(calls::kTokens); !all.ok()) return all.status();
   env::posix::PosixFileSystem files;
   const auto file = files.Open(path, env::OpenMode::kCreateNew);
   if (!file.ok()) {
@@ -100,8 +84,6 @@ Printed AddNode(RootClient& cluster, const Invocation& call) {
                                    "`cairn worker`", "`cairn data-node --listen-s3-urls`"};
   const std::string wrote =
       "wrote " + path + " for " + kHolders[change.add().use()] + "\nKeep it secret. ";
-  if (token->key.token == 0)
-    return wrote + "Not all members are upgraded, so it opens all objects, as in 0.3.0.\n";
   return wrote +
          (change.add().use() == TokenRecord::GATEWAY ? "It opens all objects and access keys. "
                                                      : "") +
@@ -111,11 +93,10 @@ Printed AddNode(RootClient& cluster, const Invocation& call) {
 // The disks go first, because they may be refused. A repetition finishes the rest.
 Printed RemoveNode(RootClient& cluster, const Invocation& call) {
   const std::string& name = call.operands[0];
-  const Result<Tokens> all = AskForTokens(cluster);
+  const Result<Tokens> all = cluster.Ask(calls::kTokens);
   if (!all.ok()) return all.status();
   Printed disks = RemoveDisks(cluster, call);
-  if (std::ranges::count(all->tokens(), name, &TokenRecord::name) == 0)
-    return disks.ok() ? Printed(*disks + NoteOnOldTokens(*all)) : disks;
+  if (std::ranges::count(all->tokens(), name, &TokenRecord::name) == 0) return disks;
   if (disks.status().code() == StatusCode::kNotFound) {
     if (Status s = client::Confirm(call, "End the tokens of " + name + "?"); !s.ok()) return s;
     disks = std::string();
@@ -130,7 +111,7 @@ Printed RemoveNode(RootClient& cluster, const Invocation& call) {
 }
 
 Printed ListTokens(RootClient& cluster, const Invocation& call) {
-  const Result<Tokens> all = AskForTokens(cluster);
+  const Result<Tokens> all = cluster.Ask(calls::kTokens);
   if (!all.ok()) return all.status();
   client::Listing tokens({"NAME", "ID", "FOR", "CREATED", "STATE"});
   for (const TokenRecord& token : all->tokens()) {
@@ -145,11 +126,11 @@ Printed ListTokens(RootClient& cluster, const Invocation& call) {
                                                      : "valid")});
   }
   return call.On("json") ? client::JsonList("tokens", tokens.objects())
-                         : tokens.Table() + NoteOnOldTokens(*all) + NoteOnEarlierSecret(*all);
+                         : tokens.Table() + NoteOnEarlierSecret(*all);
 }
 
 Printed RevokeTokens(RootClient& cluster, const Invocation& call) {
-  const Result<Tokens> all = AskForTokens(cluster);
+  const Result<Tokens> all = cluster.Ask(calls::kTokens);
   if (!all.ok()) return all.status();
   for (const TokenRecord& token : all->tokens()) {
     if (token.name() != call.operands[0] || !IsChosen(call, 1, std::to_string(token.id())))
@@ -162,13 +143,13 @@ Printed RevokeTokens(RootClient& cluster, const Invocation& call) {
 }
 
 Printed ReplaceSecret(RootClient& cluster, const Invocation& /*call*/) {
-  const Result<Tokens> before = AskForTokens(cluster);
+  const Result<Tokens> before = cluster.Ask(calls::kTokens);
   if (!before.ok()) return before.status();
   TokenChange change;
   change.mutable_members_secret()->resize(kLaterSecretBytes);  // the member fills it
   Printed replaced = cluster.Ask(calls::kChangeTokens, change);
   if (!replaced.ok()) return replaced;
-  const Result<Tokens> all = AskForTokens(cluster);
+  const Result<Tokens> all = cluster.Ask(calls::kTokens);
   if (!all.ok()) return all.status();
   // A member of 0.5.0 ignores the wish.
   if (all->members_secret().size() <= std::max(before->members_secret().size(), kPortSecretBytes))
@@ -176,33 +157,11 @@ Printed ReplaceSecret(RootClient& cluster, const Invocation& /*call*/) {
   return "replaced the secret behind the node tokens\n" + NoteOnEarlierSecret(*all);
 }
 
-Printed RetireOldTokens(RootClient& cluster, const Invocation& call) {
-  const Result<Tokens> all = AskForTokens(cluster);
-  if (!all.ok()) return all.status();
-  const std::string done = "tokens of 0.3.0 are retired\n";
-  if (all->old_retired()) return done;
-  const auto figures = cluster.Ask(calls::kFigures);
-  if (!figures.ok()) return figures.status();
-  std::vector<std::string> left;
-  for (const cairnpb::Objects::Node& node : figures->nodes()) {
-    const auto is_its = [&](const TokenRecord& token) {
-      return token.name() == node.name() && token.cluster() != 0 &&
-             (token.use() == TokenRecord::DATA_NODE || token.use() == TokenRecord::GATEWAY);
-    };
-    if (!node.member() && std::ranges::none_of(all->tokens(), is_its)) left.push_back(node.name());
-  }
-  if (!left.empty() && !call.On("force")) {
-    return Status(StatusCode::kFailedPrecondition,
-                  "the disks of " + monitor::Listed(left) +
-                      " would be away; start each node with a new token from `cairn node add`, or "
-                      "give --force");
-  }
-  const std::string question = "Shut all data nodes and workers with tokens of 0.3.0 out for good?";
-  if (Status s = client::ConfirmAlways(call, question); !s.ok()) return s;
-  TokenChange change;
-  change.set_retire_old(true);
-  const Printed retired = cluster.Ask(calls::kChangeTokens, change);
-  return retired.ok() ? Printed(done) : retired;
+Printed RetireOldTokens(RootClient& /*cluster*/, const Invocation& /*call*/) {
+  return Status(
+      StatusCode::kFailedPrecondition,
+      "this release accepts no tokens of 0.3.0. If a member of 0.5.0 still runs, use this "
+      "command of 0.5.0. Otherwise give each node a new token with `cairn node add`");
 }
 
 }  // namespace cairn::objects

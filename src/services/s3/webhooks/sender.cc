@@ -37,8 +37,7 @@ Status NotLeadingFiles() { return {StatusCode::kUnavailable, "this member no lon
 
 member::StoreCopy* EventStore::Led() const {
   member::StoreCopy* files = node.store();
-  const bool leads = files != nullptr && files->replica().leader() == node.host().self() &&
-                     files->versions().Allows(objects::kBucketEvents);
+  const bool leads = files != nullptr && files->replica().leader() == node.host().self();
   return leads ? files : nullptr;
 }
 

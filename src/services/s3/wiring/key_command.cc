@@ -101,8 +101,6 @@ Result<catalogpb::AccessKey> ReadNewKey(const Invocation& call) {
 Printed AddAsOperator(RootClient& cluster, const catalogpb::AccessKey& key) {
   catalogpb::Write write;
   *write.mutable_add_access_key() = key;
-  if (objects::NeedsFifthFormat(write))
-    write.set_allocated_fifth_key(write.release_add_access_key());
   const Status added = objects::WriteAsOperator(
       cluster, write,
       {{catalogpb::ALREADY_EXISTS,

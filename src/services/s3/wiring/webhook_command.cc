@@ -25,17 +25,11 @@ Status NoSuchWebhook(const std::string& name) {
           "there is no webhook " + Quoted(name) + "; see `cairn webhook ls`"};
 }
 
-// A member of release 0.4 finds these calls malformed.
-Status WithUpgradeAdvice(const Status& error) {
-  if (error.code() != StatusCode::kInvalidArgument) return error;
-  return {StatusCode::kFailedPrecondition, "webhooks need format version 6; upgrade all members"};
-}
-
 Result<catalogpb::EventAnswer> AskForWebhooks(RootClient& cluster) {
   catalogpb::Read read;
   read.mutable_events()->set_webhooks(true);
   const auto reply = cluster.Ask(objects::calls::kRead, read);
-  if (!reply.ok()) return WithUpgradeAdvice(reply.status());
+  if (!reply.ok()) return reply.status();
   return reply->event_answer();
 }
 
@@ -51,7 +45,7 @@ Result<catalogpb::EventQueue> AskForWebhook(RootClient& cluster, const std::stri
 
 Status ChangeWebhook(RootClient& cluster, const std::string& name, const catalogpb::Write& write) {
   const auto reply = objects::Change(cluster, objects::calls::kWrite, write);
-  if (!reply.ok() || reply->outcome() == catalogpb::OK) return WithUpgradeAdvice(reply.status());
+  if (!reply.ok() || reply->outcome() == catalogpb::OK) return reply.status();
   if (reply->outcome() != catalogpb::TOO_MANY_QUEUES) return NoSuchWebhook(name);
   return {StatusCode::kFailedPrecondition, "a cluster has at most " +
                                                std::to_string(objects::kMaxWebhooks) +
