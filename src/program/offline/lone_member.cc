@@ -196,7 +196,6 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
                            plan->keep.value - plan->counted.value, skip_sharded, &plan->found);
   if (!stores.ok()) return stores.status();
   plan->stores = *std::move(stores);
-  plan->stores.agreed = version::Versions(state.store(), {}).agreed();
   plan->revision = state.store().revision();
   plan->keys = state.store().stats().keys;
   const auto me = state.cluster().Find(self);

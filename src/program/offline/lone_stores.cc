@@ -373,7 +373,7 @@ std::vector<datadir::LogStart> LogsOfStores(const StoresPlan& plan, const Inspec
     for (const std::string& command : plan.CommandsFor(group)) log.Add(command);
     // A plain store may have been frozen for a root that is lost. Otherwise this does nothing.
     if (plan.catalog.map.Find(group)->kind == placement::kEtcdKind)
-      log.Add(sharding::ThawCommand(plan.agreed));
+      log.Add(sharding::ThawCommand());
   }
   return logs;
 }

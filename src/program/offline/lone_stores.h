@@ -10,7 +10,6 @@
 
 #include "src/cluster/datadir/folder_writer.h"
 #include "src/cluster/placement/store_map.h"
-#include "src/cluster/version/version.h"
 #include "src/program/offline/lone_shards.h"
 #include "src/program/offline/offline.h"
 
@@ -41,7 +40,6 @@ struct StoresPlan {
   std::string sharded_kept, sharded_waiting, sharded_lost;
   // By kind: a command that such a store applies before any new one. The caller may set this.
   std::map<std::string, std::string> commands;
-  version::Version agreed = version::kFirst;  // no new entry but a skip may have a later format
   // The caller may set this to the clock's nanoseconds. Stores with fencing tokens then skip.
   std::optional<int64_t> skips_at;
   std::map<GroupId, int64_t> newest;  // of each root that is kept: its store's highest revision

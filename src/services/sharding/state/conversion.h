@@ -7,7 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include "src/cluster/version/version.h"
 #include "src/services/sharding/state/coding.h"
 #include "src/services/sharding/state/commands.h"
 #include "src/services/sharding/state/feed.h"
@@ -17,12 +16,10 @@ namespace cairn::sharding {
 // The system record of a shard. A plain store gets it when it is frozen.
 inline constexpr std::string_view kShardRecord = "shard";
 
-// A shard notes its leases as endless, because only the root knows their TTLs. From this version on,
-// a thaw sets their TTL. Before, it sets only their remaining time, which a keep-alive undoes.
-inline constexpr version::Version kThawSetsTtls = version::kSixth;
-
 struct Conversion {
   bool freeze = false;
+  // A shard notes its leases as endless, because only the root knows their TTLs. A thaw of format 5
+  // lacks this, and sets only their remaining time, which a keep-alive undoes.
   bool sets_ttls = false;
 };
 void Fields(auto& io, Is<Conversion> auto& v) {
@@ -33,8 +30,8 @@ void Fields(auto& io, Is<Conversion> auto& v) {
 // For a plain store. It refuses etcd's commands from then on, and waits for its first item.
 inline std::string FreezeCommand() { return coding::Command(kConvert, Conversion{.freeze = true}); }
 // Makes it plain again, also after items. Only `cairn recover` writes this.
-inline std::string ThawCommand(version::Version agreed) {
-  return coding::Command(kConvert, Conversion{.sets_ttls = agreed >= kThawSetsTtls});
+inline std::string ThawCommand() {
+  return coding::Command(kConvert, Conversion{.sets_ttls = true});
 }
 
 // A piece of what the root takes over from the frozen store. A root with shards ignores it.

@@ -143,14 +143,14 @@ TEST(ConversionTest, EachStepOutlastsARestartAndMayBeRepeated) {
   ASSERT_TRUE(root.Apply(AdoptCommand(first)).ok());
   EXPECT_FALSE(root.lessor().Find(8)) << "a late piece must not bring a lease back";
 
-  ASSERT_TRUE(plain.Apply(ThawCommand(kThawSetsTtls)).ok());
+  ASSERT_TRUE(plain.Apply(ThawCommand()).ok());
   plain.Restart();
   EXPECT_TRUE(plain.Apply(Put("key: 'b'")).ok());
 }
 
 TEST(ConversionTest, TheCommandsOfVersion5KeepTheirBytes) {
   EXPECT_EQ(FreezeCommand(), coding::Command(kConvert, true));
-  EXPECT_EQ(ThawCommand(version::kFifth), coding::Command(kConvert, false));
+  EXPECT_EQ(coding::Command(kConvert, Conversion()), coding::Command(kConvert, false));
 }
 
 TEST_F(Machines, AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys) {
