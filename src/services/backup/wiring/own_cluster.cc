@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/base/retry.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/backup/block_calls.h"
 #include "src/objects/node/node.h"
@@ -89,10 +90,14 @@ void OwnCluster::SendSave(NodeId to, const blockspb::SaveRequest& request,
 }
 
 Result<std::string> OwnCluster::Retry(const Begin<std::string>& begin) {
-  for (const env::Time until = Now() + 2 * timeout();; Pause(env::milliseconds(250))) {
+  const RetryRule rule{.timeout = 2 * timeout()};
+  const env::Time began = Now();
+  for (size_t failures = 1;; ++failures) {
     Result<std::string> answer = Await(begin, timeout());
     if (stops_) return Status(StatusCode::kCancelled, "the member stops");
-    if (answer.ok() || IsFinal(answer.status()) || Now() >= until) return answer;
+    const auto pause = rule.PauseAfter(failures, /*endpoints=*/1, Now() - began);
+    if (answer.ok() || IsFinal(answer.status()) || !pause) return answer;
+    Pause(*pause);
   }
 }
 
