@@ -84,6 +84,10 @@ RULES = [
          '  constexpr char kPage[] = "docs/README.md";', {}),
     Rule(r"\bGroupMember\b", "a service sees a store through its narrow interface", "member::GroupMember* group;", {},
          scope=("src/services/", "src/objects/", "examples/queue_service/")),
+    Rule(r"\b(?:Wal::Open|WriteCatalog|RenewIdentity|datadir::WriteIdentity)\(", "use datadir::FolderWriter",
+         "auto log = wal::Wal::Open(env, options);", {
+             "src/program/config/data_dir.cc": "the member keeps its own identity",
+         }, scope=("src/program/", "src/services/", "src/operations/")),
 ]
 
 

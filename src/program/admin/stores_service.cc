@@ -9,6 +9,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
+#include "src/cluster/apply/skip.h"
 #include "src/env/routine.h"
 #include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"

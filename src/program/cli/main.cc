@@ -515,10 +515,8 @@ int Restore(const config::Config& config, const RestoreFlags& flags) {
   if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   Result<std::string> told = RunRestore(real, std::move(options), flags);
   // A witness gets no directory.
-  if (told.ok() && flags.skips && datadir::ReadIdentity(real.env().files, config.data_dir).ok()) {
-    const Status locked = offline::RequireSkips(real.env(), config.data_dir);
-    told = locked.ok() ? Result<std::string>(*told + offline::kNoteOnSkip) : locked;
-  }
+  if (told.ok() && flags.skips && datadir::ReadIdentity(real.env().files, config.data_dir).ok())
+    *told += offline::kNoteOnSkip;
   audit::Write(audit::Kind::kChange, {.service = "process",
                                       .call = "Restore",
                                       .user = "uid:" + std::to_string(::getuid()),
