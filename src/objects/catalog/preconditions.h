@@ -68,7 +68,7 @@ class Preconditions {
   catalogpb::Outcome Replace(const catalogpb::Conditions& conditions,
                              std::optional<uint64_t> append_at) const;
 
-  // ACCESS_DENIED if the caller's gateway is too old to know `outcome`.
+  // ACCESS_DENIED for a caller from before format 6, as in a stored log or job.
   catalogpb::Outcome Refusal(catalogpb::Outcome outcome) const;
   // After Enter.
   BucketEvents events() const { return {records_, bucket, caller_}; }

@@ -140,8 +140,7 @@ class ObjectsPlanner {
     if (stays) {
       // Only under its own name does it end with the next key.
       plan_.Add(known, "remove the key " + found->name() + ", to rename it", write);
-      catalogpb::AccessKey& renamed = *write.mutable_fifth_key() = LimitsOf(*found);
-      write.clear_remove_access_key();
+      catalogpb::AccessKey& renamed = *write.mutable_add_access_key() = LimitsOf(*found);
       renamed.set_name(known.name);
       renamed.set_secret(known.key.secret());
       plan_.Add(known, "create the key " + known.name, write);
@@ -225,7 +224,7 @@ class ObjectsPlanner {
 
   void WriteKey(const Key& wanted, bool exists) {
     catalogpb::Write write;
-    *write.mutable_fifth_key() = wanted.key;
+    *write.mutable_add_access_key() = wanted.key;
     write.set_replaces_key(exists);
     plan_.Add(wanted, (exists ? "update the key " : "create the key ") + wanted.name, write);
   }

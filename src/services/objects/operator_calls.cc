@@ -192,7 +192,7 @@ OperatorCalls::Later<catalogpb::WriteReply> OperatorCalls::Write(
   catalogpb::Batch batch;
   batch.set_time(host_.executor().UnixNanos() / 1'000'000);
   Write& write = *batch.add_writes() = call.request;
-  if (write.has_fifth_key()) write.set_allocated_add_access_key(write.release_fifth_key());
+  if (write.has_format5_key()) write.set_allocated_add_access_key(write.release_format5_key());
   if (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
       write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events()) {
     co_return frontend::MalformedCall();

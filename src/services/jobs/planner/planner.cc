@@ -241,7 +241,7 @@ void Planner::AnswerInquiries() {
         AnswerInquiry(asked.inquiry, task_table_, worker_table_, parts_.store, parts_.directory);
     if (answer.ok()) {
       // Without it, a gateway of 0.5.0 refuses to combine files.
-      answer->set_fifth_format(true);
+      answer->set_may_combine(true);
       asked.answer(answer->SerializeAsString());
     } else {
       asked.answer(answer.status());

@@ -32,8 +32,6 @@ Error ErrorOfOutcome(catalogpb::Outcome outcome) {
       return {kAccessDenied,
               "the access key has no permission for this; check its limits, its user or account, "
               "and the bucket's policy"};
-    case catalogpb::NOT_UPGRADED:
-      return {kNotImplemented, "this needs a later format version; upgrade every member first"};
     case catalogpb::NO_SUCH_BUCKET:
       return {kNoSuchBucket, "the bucket does not exist"};
     case catalogpb::NO_SUCH_OBJECT:

@@ -187,7 +187,7 @@ env::Routine<> AddInitialKey(GatewayContext& context) {
     const Result<catalogpb::WriteReply> reply = co_await applied;
     if (reply.ok()) context.awaits_initial_key = false;
     if (reply.ok() && reply->outcome() == catalogpb::OK) co_return;
-    if (reply.ok() && reply->outcome() != catalogpb::NOT_UPGRADED) break;
+    if (reply.ok()) break;
     co_await env::Sleep(context.executor, env::seconds(1));
   }
   log::Warn(
