@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -116,6 +117,30 @@ TEST_F(VersionsTest, AMajorityOfFoundersBeginsAtTheNewestVersion) {
   Start(2, kNew);
   EXPECT_EQ(Agreed(), kNew.highest);
   EXPECT_TRUE(members_[0]->versions().HasPublished(first_[2].id));
+}
+
+TEST_F(VersionsTest, ALateFounderGetsAReplicaOfTheStoresThatWereMadeWithoutIt) {
+  Start(0, kNew);
+  Start(1, kNew);
+  ASSERT_TRUE(Until([&] { return members_[0] != nullptr; }));
+  std::optional<Result<placement::StoreRecord>> made;
+  FirstLoop(0).Post([&] {
+    processes_[0]->admin().Create(
+        {.name = "a",
+         .kind = std::string(placement::kEtcdKind),
+         .where = {.copies = placement::kEverywhere}},
+        processes_[0]->executor().Now() + seconds(20),
+        [&](Result<placement::StoreRecord> record) { made.emplace(std::move(record)); });
+  });
+  ASSERT_TRUE(Until([&] { return made.has_value(); }));
+  ASSERT_TRUE(made->ok()) << made->status();
+  EXPECT_EQ((*made)->wanted.members.size(), 2u);
+  const auto serves = [&](size_t i) {
+    return processes_[i] != nullptr && processes_[i]->StatusOf((*made)->group).serves;
+  };
+  EXPECT_TRUE(Until([&] { return serves(0) && serves(1); }));
+  Start(2, kNew);
+  EXPECT_TRUE(Until([&] { return serves(2); }));
 }
 
 TEST_F(VersionsTest, FoundersOfTwoReleasesBeginAtTheOlderOne) {
