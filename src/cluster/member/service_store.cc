@@ -80,9 +80,6 @@ void ServiceStore::WarnIfNoCopyComes() {
 
 void ServiceStore::Create() {
   if (std::exchange(creating_, true)) return;
-  // StoreAdmin checks the version of named stores itself.
-  if (options_.since > version::kManyGroups && host_.cluster().agreed < options_.since)
-    return OnCreated(version::NotAgreed());
   host_.admin().Create(
       {.name = options_.name,
        .kind = options_.name,

@@ -9,7 +9,6 @@
 
 #include "src/cluster/member/store_handle.h"
 #include "src/cluster/member/store_kind.h"
-#include "src/cluster/version/version.h"
 #include "src/env/executor.h"
 #include "src/env/log_limit.h"
 #include "src/env/timer.h"
@@ -26,8 +25,7 @@ class ServiceStore final : private GroupObserver {
     // For warnings, such as "ZooKeeper's clients". Empty: this member has none, so it neither makes
     // the store nor misses it.
     std::string clients = {};
-    version::Version since = version::kManyGroups;  // the format version of its kind
-    int64_t quota_bytes = 0;                        // as in placement::StoreRecord
+    int64_t quota_bytes = 0;  // as in placement::StoreRecord
     // See GroupObserver.
     std::function<void(StoreCopy&)> opened = [](StoreCopy&) {};
     std::function<void()> closing = [] {};

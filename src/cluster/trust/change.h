@@ -15,7 +15,6 @@
 
 namespace cairn::trust {
 
-inline constexpr version::Version kTrustRecord = version::kSixth;
 inline constexpr version::Version kRecordedKeys = version::kSeventh;
 
 // The whole record is in memory, and is written anew with each change.
@@ -153,9 +152,9 @@ using Change =
                  EndNode, Certify, Revoke, Begin, Exempt, Advance, AdmitOnlyRecorded, NoteHandMade,
                  Recall, AnnounceLeave, NoteErased, RenewLogins>;
 
-// The format that all members must know before one proposes this.
-inline version::Version VersionOf(const Change& change) {
-  return change.index() < Change(AdmitOnlyRecorded()).index() ? kTrustRecord : kRecordedKeys;
+// Whether all members must know kRecordedKeys before one proposes this.
+inline bool NeedsRecordedKeys(const Change& change) {
+  return change.index() >= Change(AdmitOnlyRecorded()).index();
 }
 
 struct Command {

@@ -27,9 +27,9 @@ inline constexpr Version kManyGroups{3};
 inline constexpr Version kObjects{4};
 // What release 0.4.0 adds to the commands and records of the services.
 inline constexpr Version kFifth{5};
-// What release 0.5.0 adds. Each feature names it with a constant of its own, beside its format.
+// What release 0.5.0 adds.
 inline constexpr Version kSixth{6};
-// What release 0.6.0 adds, named in the same way.
+// What release 0.6.0 adds. Each feature names it with a constant of its own, beside its format.
 inline constexpr Version kSeventh{7};
 // Stands in for the next version in upgrade tests. Never released.
 inline constexpr Version kRehearsal{8};
@@ -37,29 +37,6 @@ inline constexpr Version kRehearsal{8};
 // No member serves below this version, and none talks to a program that does not speak it. So only
 // the replay of a log may ask for this version or an earlier one.
 inline constexpr Version kOldestServed = kSixth;
-
-// The features of kFifth.
-inline constexpr Version kBatchedWrites = kFifth;
-inline constexpr Version kBridges = kFifth;
-inline constexpr Version kClosedClusters = kFifth;
-inline constexpr Version kDiskCopies = kFifth;
-inline constexpr Version kEncryption = kFifth;
-inline constexpr Version kErasureCoding = kFifth;
-inline constexpr Version kFileSystemSnapshots = kFifth;
-inline constexpr Version kFilledFileSystems = kFifth;
-inline constexpr Version kInPlaceWrites = kFifth;
-inline constexpr Version kJobOperators = kFifth;
-inline constexpr Version kLockHandOver = kFifth;
-inline constexpr Version kNarrowLeaseEnds = kFifth;
-inline constexpr Version kNewCatalogWrites = kFifth;
-inline constexpr Version kNewLedgerRules = kFifth;
-inline constexpr Version kNodeTokens = kFifth;
-inline constexpr Version kObjectRestores = kFifth;
-inline constexpr Version kResharding = kFifth;
-inline constexpr Version kSavedMarks = kFifth;
-inline constexpr Version kShortManifests = kFifth;
-inline constexpr Version kUpgradedFileSystems = kFifth;
-inline constexpr Version kVolumeAges = kFifth;
 
 // The versions that a program supports.
 struct Range {

@@ -46,9 +46,8 @@ bool Versions::Allows(Version v) const {
   return v <= agreed_;
 }
 
-Status Versions::Check(Version v) const { return Allows(v) ? OkStatus() : NotAgreed(); }
-
-Status NotAgreed() {
+Status Versions::Check(Version v) const {
+  if (Allows(v)) return OkStatus();
   return {StatusCode::kFailedPrecondition, Reason::kOther,
           "not all members can do this yet: upgrade every member first"};
 }

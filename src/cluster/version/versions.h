@@ -77,8 +77,6 @@ std::optional<Version> DecodeAgreed(std::string_view body);
 inline constexpr char kRehearsedPut = 3;
 std::string RehearsedPut(std::string_view key, std::string_view value);
 
-// The error of Versions::Check.
-Status NotAgreed();
 // The error for a program that is too old for its cluster.
 Status DoesNotSpeak(Version agreed, Range speaks);
 

@@ -251,7 +251,7 @@ class ArchiveRestoring {
     if (!archive_.store.empty() && users.own_enabled() && !users.closed()) {
       if (speaks.highest >= version::kSeventh) {
         auth::CloseByEnable(users, txn);
-      } else if (speaks.highest >= version::kClosedClusters) {
+      } else if (speaks.highest >= version::kFifth) {
         std::ignore = users.SetClosed(txn, true);  // as in CloseByEnable
       }
     }

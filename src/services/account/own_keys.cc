@@ -20,8 +20,6 @@
 namespace cairn::account {
 namespace {
 
-// From this version on, the store checks AccessKey::user_id when it adds a key.
-constexpr version::Version kOwnKeysVersion = version::kSixth;
 constexpr int kMostKeysOfUser = 20;
 // The rest is left to operators.
 constexpr size_t kMostKeysForUsers = objects::kMaxAccessKeys - 1000;
@@ -105,7 +103,6 @@ struct OwnKeys::Keys {
   Status failure;
   std::vector<catalogpb::AccessKey> all = {};
   std::vector<s3::KeyRow> rows = {};  // one for each
-  Status may_add = {};
 };
 
 OwnKeys::OwnKeys(const frontend::Process& process)
@@ -141,7 +138,7 @@ OwnKeys::Answer<catalogpb::AccessKey> OwnKeys::Add(
   const auto turn = TakeTurn(*me);
   if (!turn.ok()) co_return turn.status();
   const Result<Keys> keys = co_await ReadKeys(call.deadline);
-  if (Status s = keys.ok() ? keys->may_add : keys.status(); !s.ok()) co_return s;
+  if (!keys.ok()) co_return keys.status();
   Result<catalogpb::AccessKey> key = KeyOfRequest(*me, call.request);
   if (!key.ok()) co_return key;
   const auto is_own = [&me](const catalogpb::AccessKey& other) {
@@ -199,7 +196,7 @@ OwnKeys::Answer<OwnKeys::Keys> OwnKeys::ReadKeys(env::Time deadline) {
     read.mutable_caller()->set_is_operator(true);
     read.set_list_access_keys(true);
     const Result<catalogpb::ReadReply> reply = objects::ReadAtOnce(files.store(), read);
-    Keys keys{.failure = reply.status(), .may_add = files.versions().Check(kOwnKeysVersion)};
+    Keys keys{.failure = reply.status()};
     if (reply.ok()) keys.all.assign(reply->access_keys().begin(), reply->access_keys().end());
     const auth::Directory* const users = files.directory().cluster();
     for (const catalogpb::AccessKey& key : keys.all) {

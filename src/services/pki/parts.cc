@@ -55,7 +55,8 @@ trust::Command Parts::CommandOf(trust::Change change, auth::Caller caller) {
 }
 
 Result<trust::Record> Parts::Try(const trust::Command& command) {
-  if (Status s = host.group().versions().Check(trust::VersionOf(command.change)); !s.ok())
+  if (Status s = host.group().versions().Check(trust::kRecordedKeys);
+      !s.ok() && trust::NeedsRecordedKeys(command.change))
     return Status(s.code(), s.message());
   return trust::Apply(Stored(), command, {host.group().store(), cluster(), users()});
 }

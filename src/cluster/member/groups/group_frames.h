@@ -1,6 +1,5 @@
 // The frames about groups that no replica handles
-// (docs/reference/formats/records.md#map-of-stores). They are only sent once there is a second
-// group, so all members speak version::kManyGroups. Any of them may be lost.
+// (docs/reference/formats/records.md#map-of-stores). Any of them may be lost.
 #pragma once
 
 #include <cstdint>

@@ -10,8 +10,7 @@
 //
 //     kOnce | id | hash of the request (8 bytes) | the command, guarded or not
 //
-// A command without conditions has no guard and costs nothing. Guards are part of
-// version::kGuardedCommands: nobody may propose one before Versions::Allows says so.
+// A command without conditions has no guard and costs nothing.
 #pragma once
 
 #include <cstdint>

@@ -40,7 +40,6 @@ env::Routine<RestoreCall::Reply> RestoreCall::Serve(
   if (node_.store() == nullptr || open_steps_ >= kMostOpenSteps)
     co_return Status(StatusCode::kUnavailable,
                      "its replica of the store `files` is busy, or does not serve");
-  if (Status s = node_.store()->versions().Check(version::kObjectRestores); !s.ok()) co_return s;
   if (!call.request.has_restore()) co_return frontend::MalformedCall();
   auto begin = [this, number = ++last_number_,
                 step = call.request](const env::Reply<Reply>& back) mutable {

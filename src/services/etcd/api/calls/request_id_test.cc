@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/api/api_harness.h"
 
 namespace cairn::etcd::request_id_test {

@@ -2,9 +2,6 @@
 // off. The bodies are etcd's messages. Passwords are hashed before they are proposed:
 // `hashedPassword` has the hash itself, as crypt(3) writes it. A body with a plain password is
 // malformed. GuardApplier has checked that the user may do this.
-//
-// These commands are part of version::kGuardedCommands: nobody may propose one before
-// Versions::Allows says so.
 #pragma once
 
 #include <memory>
