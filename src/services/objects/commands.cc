@@ -1,14 +1,60 @@
 #include "src/services/objects/commands.h"
 
+#include <absl/strings/numbers.h>
+
 #include <string>
 
 #include "proto/cairn/monitor.pb.h"
+#include "src/cluster/monitor/objects.h"
+#include "src/objects/ledger/stripes.h"
 #include "src/services/frontend/client/options.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/objects/disk_command.h"
 #include "src/services/objects/token_command.h"
 
 namespace cairn::objects {
 namespace {
+
+Result<pb::Coding> CodingOf(const Invocation& call) {
+  const std::string& text = call.operands[0];
+  Scheme scheme;
+  const size_t plus = text.find('+');
+  const bool is_scheme = plus != std::string::npos &&
+                         absl::SimpleAtoi(text.substr(0, plus), &scheme.data) &&
+                         absl::SimpleAtoi(text.substr(plus + 1), &scheme.parity) && scheme.coded();
+  if (!is_scheme && text != "auto" && text != "off") {
+    return Invalid(Quoted(text) +
+                   " is no scheme; give auto, off, or K+M such as 4+2, with K from 2 to 12, and M "
+                   "from 1 to 4 and at most K");
+  }
+  pb::Coding coding = UsualCoding();
+  coding.set_on(text != "off");
+  coding.set_scheme(scheme.code());
+  coding.set_copies_first(call.Has("copies-first"));
+  if (!call.Has("after")) return coding;
+  const auto after = config::ParseDuration(call.Get("after"));
+  if (!after || after->count() < 0) return Invalid("--after needs a time such as 0s, 30m or 24h");
+  coding.set_after_ms(static_cast<uint64_t>(*after / env::milliseconds(1)));
+  return coding;
+}
+
+Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call) {
+  if (!call.operands.empty()) {
+    const Result<pb::Coding> coding = CodingOf(call);
+    if (!coding.ok()) return coding.status();
+    // Ask would also repeat a refusal until the command's time is over.
+    if (const auto found = cluster.Ask(calls::kFigures); !found.ok()) return found.status();
+    Status set = cluster.Tell(calls::kCoding, *coding).status();
+    if (set.code() == StatusCode::kUnavailable) set = cluster.Ask(calls::kCoding, *coding).status();
+    if (!set.ok()) return set;
+  } else if (call.Has("after") || call.Has("copies-first")) {
+    return Invalid(std::string(call.Has("after") ? "--after" : "--copies-first") +
+                   " needs a scheme, such as auto");
+  }
+  const Result<cairnpb::Objects> figures = cluster.Ask(calls::kFigures);
+  if (!figures.ok()) return figures.status();
+  return monitor::CodingLine(*figures) + "\n";
+}
 
 Printed ResumeFreeing(RootClient& cluster, const Invocation&) {
   const auto before = Change(cluster, calls::kResume, {});

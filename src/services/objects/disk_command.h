@@ -12,7 +12,6 @@ Printed RemoveDisks(RootClient& cluster, const Invocation& call);
 
 Printed ListNodes(RootClient& cluster, const Invocation& call);
 
-Printed ShowOrSetCoding(RootClient& cluster, const Invocation& call);
 Printed DropLost(RootClient& cluster, const Invocation& call);
 Result<int> CheckObjects(const Invocation& call);
 
