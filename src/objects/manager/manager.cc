@@ -102,10 +102,7 @@ Manager::Manager(Parts parts, const ManagerOptions& options)
 
 Manager::~Manager() = default;
 
-void Manager::SetTimes(env::Duration repair_after, env::Duration scrub_interval) {
-  jobs_->context.options.repair_after = repair_after;
-  jobs_->context.options.scrub_interval = scrub_interval;
-}
+void Manager::SetOptions(const ManagerOptions& options) { jobs_->context.options = options; }
 
 void Manager::ReportTo(background::Board& board) { jobs_->runner.ReportTo(board); }
 

@@ -65,8 +65,8 @@ class Manager {
   Manager(Parts parts, const ManagerOptions& options);
   ~Manager();
 
-  // As in ManagerOptions. Waits that have begun go on, and end by the new times.
-  void SetTimes(env::Duration repair_after, env::Duration scrub_interval);
+  // Waits that have begun go on, and end by the new times. `tick` must stay the same.
+  void SetOptions(const ManagerOptions& options);
   // `board` outlives the manager.
   void ReportTo(background::Board& board);
 

@@ -75,10 +75,9 @@ class HostedNode final : public Node {
   void SetSignOn(const SignOnByToken& sign_on) override {
     for (Client* client : clients()) client->SetSignOn(sign_on);
   }
-  void SetTimes(env::Duration repair_after, env::Duration scrub_interval) override {
-    options_.manager.repair_after = repair_after;
-    options_.manager.scrub_interval = scrub_interval;
-    if (serving_ && serving_->manager) serving_->manager->SetTimes(repair_after, scrub_interval);
+  void SetManagerOptions(const ManagerOptions& options) override {
+    options_.manager = options;
+    if (serving_ && serving_->manager) serving_->manager->SetOptions(options);
   }
   const PortCounters& counters() const override { return counters_; }
 

@@ -100,8 +100,8 @@ class Node {
   virtual std::vector<std::string> unusable_disks() const = 0;
   // Of all data loops; about a second old.
   virtual const PortCounters& counters() const = 0;
-  // See Manager.
-  virtual void SetTimes(env::Duration repair_after, env::Duration scrub_interval) = 0;
+  // See Manager::SetOptions.
+  virtual void SetManagerOptions(const ManagerOptions& options) = 0;
 };
 
 }  // namespace cairn::objects

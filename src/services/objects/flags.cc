@@ -180,16 +180,20 @@ size_t UsualDataLoops(size_t cores, size_t buffer_bytes, size_t connections) {
                             16);
 }
 
+objects::ManagerOptions ReadManagerOptions(Reader* reader) {
+  return {.trash_time = reader->NotNegative("objects-trash-time"),
+          .repair_after = reader->NotNegative("repair-after"),
+          .scrub_interval = reader->NotNegative("scrub-interval")};
+}
+
 Result<ObjectsConfig> ReadObjects(const FlagValues& values, Common* member) {
   Reader reader(values, &member->warnings);
   ObjectsConfig store;
   ReadDisks(values, member, &reader, &store);
   ReadDataPort(values, member, &reader, &store);
   store.data_loops = ReadDataLoops(&reader);
-  store.trash_time = reader.NotNegative("objects-trash-time");
+  store.manager = ReadManagerOptions(&reader);
   store.master_key_file = reader.Text("master-key-file");
-  store.repair_after = reader.NotNegative("repair-after");
-  store.scrub_interval = reader.NotNegative("scrub-interval");
   if (!reader.status().ok()) return reader.status();
   return store;
 }

@@ -8,6 +8,7 @@
 #include "src/base/status.h"
 #include "src/env/file.h"
 #include "src/env/network.h"
+#include "src/objects/manager/manager.h"
 #include "src/services/frontend/config/common.h"
 #include "src/services/frontend/config/flags.h"
 
@@ -23,7 +24,7 @@ struct ObjectsConfig {
   tls::Settings data_tls;                      // also for the manager, on every member
   std::optional<size_t> data_loops;            // not set: UsualDataLoops
 
-  env::Duration trash_time{0}, repair_after{0}, scrub_interval{0};
+  objects::ManagerOptions manager;
   std::string master_key_file;  // empty: there is none
 };
 
@@ -32,6 +33,8 @@ class Reader;
 FlagSet ObjectsFlags();
 // InvalidArgument has one line that says what to do. Adds to the warnings of `member`.
 Result<ObjectsConfig> ReadObjects(const FlagValues& values, Common* member);
+// At the start, and again when the settings change.
+objects::ManagerOptions ReadManagerOptions(Reader* reader);
 // These three are also for `cairn data-node`. The disks are in their normal form, and each is there once.
 std::vector<std::string> ReadDiskPaths(const FlagValues& values);
 std::string ReadZone(Reader* reader);

@@ -5,12 +5,13 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "src/base/memory_pool.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/words.h"
 #include "src/objects/node/store_kind.h"
-#include "src/services/frontend/config/values.h"
+#include "src/services/frontend/config/flag_reader.h"
 #include "src/services/objects/flags.h"
 #include "src/services/objects/master_key.h"
 #include "src/services/objects/operator_calls.h"
@@ -52,9 +53,7 @@ NodeOptions NodeOptionsOf(const ObjectsConfig& store, size_t cores, bool has_gat
   };
   node.backup_loops = &process.loops;
   node.session.master_key_file = store.master_key_file;
-  node.manager.trash_time = store.trash_time;
-  node.manager.repair_after = store.repair_after;
-  node.manager.scrub_interval = store.scrub_interval;
+  node.manager = store.manager;
   if (store.disks.empty()) return node;
   node.open_files = std::clamp<size_t>(budget.connections / 8 / store.disks.size(), 4, 256);
   node.port.memory_bytes = budget.buffer_bytes / 5 * (has_gateway ? 3 : 5);
@@ -76,8 +75,9 @@ class RunningObjects final : public frontend::Running {
   }
 
   void OnSettings(const config::FlagValues& values) override {
-    node_.SetTimes(*config::ParseDuration(values.Get("repair-after")),
-                   *config::ParseDuration(values.Get("scrub-interval")));
+    std::vector<std::string> no_warnings;
+    config::Reader reader(values, &no_warnings);
+    node_.SetManagerOptions(config::ReadManagerOptions(&reader));
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->mutable_machine()->set_zone(zone_);
@@ -117,7 +117,7 @@ Result<std::unique_ptr<frontend::Running>> StartObjects(const ObjectsConfig& sto
     process.budget.pool->Add("s3", SpareClientBytes(process.budget));
   auto node = Node::Make(process.loops, process.host, std::move(options));
   if (!node.ok()) return node.status();
-  process.objects = {*std::move(node), process.budget, store.trash_time, {}};
+  process.objects = {*std::move(node), process.budget, store.manager.trash_time, {}};
   return std::unique_ptr<frontend::Running>(std::make_unique<RunningObjects>(process, store));
 }
 
