@@ -99,9 +99,8 @@ set(folders
   store/mvcc store/alarm store/auth store/auth/login store/lease convert
   cluster/background cluster/membership cluster/version cluster/monitor cluster/placement cluster/trust cluster/apply
   cluster/archive cluster/leader cluster/witness cluster/member cluster/datadir
-  objects services
-  program/config program/offline program/logging program/admin program/standby program/server
-  program/witness program/declare program/console program/data_node program/cli)
+  objects services config operations
+  program/server program/witness program/data_node program/cli)
 list(TRANSFORM folders PREPEND src/)
 list(PREPEND folders proto)
 if(PROJECT_IS_TOP_LEVEL)
@@ -122,8 +121,8 @@ include(cmake/library.cmake)
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
-  cairn_optimize_little(cairn cairn-next cairn_admin cairn_cli cairn_client cairn_grpc_client cairn_etcd_migration
-    cairn_etcd_restore cairn_logging cairn_monitor cairn_offline cairn_server cairn_status_command cairn_witness_process
+  cairn_optimize_little(cairn cairn-next cairn_backup_commands cairn_cli cairn_client cairn_grpc_client cairn_etcd_migration
+    cairn_etcd_restore cairn_logging cairn_monitor cairn_offline cairn_server cairn_status cairn_witness_process
     mvcc_bench wal_bench watch_bench)
   if(CAIRN_TESTS)
     cairn_optimize_little(cairn-load cairn-http-echo cairn-lease-bench cairn-node-bench)

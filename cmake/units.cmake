@@ -17,37 +17,41 @@ cairn_unit(objects_manager objects_backup objects_check objects_manager)
 cairn_unit(objects_node objects_node objects_remote)
 
 cairn_unit(etcd_files archive bolt etcd_backup etcd_restore)
-cairn_unit(etcd_wiring etcd_json etcd_kind etcd_wiring router user_copies)
-cairn_unit(etcd_commands grpc_client members etcd_migration etcd_service stores users new_member)
+cairn_unit(etcd_wiring etcd_json etcd_kind etcd_wiring router)
+cairn_unit(etcd_commands grpc_client etcd_service new_member)
 cairn_unit(jobs_tasks jobs_spec jobs_programs jobs_sandbox jobs_local jobs_core)  # last, as its Split hides that of base
 cairn_unit(jobs_members jobs_api jobs_hosted jobs_planner jobs_records)
 cairn_unit(jobs_commands jobs_cluster jobs_service jobs_worker jobs_worker_command)
 cairn_unit(mount_client mount_client mount_fuse mount_tree mount_wire)
 cairn_unit(mount_members mount_cleaner mount_gateway mount_machine)
 cairn_unit(mount_wiring mount_service mount_wiring)
-cairn_unit(pki pki_service setup)
 cairn_unit(primary pair pair_records primary primary_service)
 cairn_unit(s3_protocol s3_form s3_link s3_protocol)
 cairn_unit(s3_gateway s3_gateway s3_webhooks s3_wiring)
-cairn_unit(s3_commands data_node external_client objects_admin s3_service)
+cairn_unit(s3_commands data_node external_client objects_service s3_service)
 cairn_unit(sharding_order sharding_order sharding_state)
 cairn_unit(sharding_reshard sharding_reshard sharding_service)
 cairn_unit(volumes volumes_api volumes_service volumes_state volumes_wiring)
 cairn_unit(zookeeper zookeeper_api zookeeper_machine zookeeper_tree zookeeper_wiring)
-cairn_unit(zookeeper_tools zookeeper_admin zookeeper_backup zookeeper_client zookeeper_import zookeeper_service)
+cairn_unit(zookeeper_tools zookeeper_admin zookeeper_backup zookeeper_client zookeeper_filling zookeeper_service)
 
 cairn_unit(config config first_start logging member_files)
-cairn_unit(server admin console_server server witness_process)
-cairn_unit(cli cli offline status_command)
+cairn_unit(status common_operations console_audit settings_service status users)
+cairn_unit(members members stores)
+cairn_unit(pki disks pki_service)
+cairn_unit(offline backup_commands offline)
+cairn_unit(imports etcd_migration s3_import zookeeper_import)
+cairn_unit(accounts account_service signon_service)
+cairn_unit(server cli server witness_process)
 
 if(CAIRN_TESTS)
   cairn_unit(sim_objects sim_objects sim_disks sim_jobs sim_mount sim_s3)
   cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 endif()
 
-cairn_cold(account_service backup backup_service unit_pki signon_service console s3_import declare
-  standby)
-cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_cli unit_config unit_etcd_commands
+cairn_cold(backup backup_service console declare setup standby unit_accounts unit_imports unit_members unit_offline
+  unit_pki unit_status)
+cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_config unit_etcd_commands
   unit_etcd_files unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools raft_proto)
 # The simulator spends its time in the code that it runs.

@@ -25,16 +25,16 @@ function(cairn_fuzzed_files name)
   set(fuzzed ${fuzzed} cairn_fuzzed_${name} PARENT_SCOPE)
 endfunction()
 
-cairn_fuzzed_files(settings program/config/config.cc program/config/flag_table.cc program/config/log_flags.cc
-  program/config/tls_flags.cc services/etcd/config/etcd_flags.cc services/etcd/config/flag_table.cc
+cairn_fuzzed_files(settings config/config.cc config/flag_table.cc config/log_flags.cc
+  config/tls_flags.cc services/etcd/config/etcd_flags.cc services/etcd/config/flag_table.cc
   services/etcd/config/login_flags.cc cluster/member/log_folder.cc cluster/placement/store_map.cc)
 cairn_fuzzed_files(archive cluster/archive/file.cc cluster/archive/state.cc)
 cairn_fuzzed_files(tls net/tls/ciphers.cc net/tls/host_names.cc net/tls/pem.cc net/tls/self_signed.cc
   net/tls/subject.cc)
 cairn_fuzzed_files(config services/frontend/config/common.cc services/frontend/config/config_file.cc
   services/frontend/config/flags.cc services/frontend/config/settings_kind.cc services/frontend/config/yaml_document.cc)
-cairn_fuzzed_files(declaration program/declare/declaration.cc program/declare/yaml_reader.cc cluster/monitor/words.cc
-  services/users/right.cc)
+cairn_fuzzed_files(declaration operations/declare/declaration.cc operations/declare/yaml_reader.cc cluster/monitor/words.cc
+  operations/users/right.cc)
 cairn_fuzzed_files(rules services/s3/config/s3_flags.cc services/s3/gateway/cors.cc services/s3/gateway/lifecycle.cc
   services/s3/gateway/tags.cc services/s3/webhooks/receiver.cc)
 cairn_fuzzed_files(json services/etcd/json/json_codec.cc services/etcd/json/json_decoder.cc)

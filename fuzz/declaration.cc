@@ -1,6 +1,6 @@
 // The target declaration: the file of `cairn apply`, with its rules for lifecycles and CORS. Each
 // other file and each variable that it names holds the same secret.
-#include "src/program/declare/declaration.h"
+#include "src/operations/declare/declaration.h"
 
 #include "fuzz/target.h"
 

@@ -12,7 +12,7 @@
 #include "fuzz/target.h"
 #include "src/base/check.h"
 #include "src/base/log.h"
-#include "src/program/logging/protobuf_log.h"
+#include "src/operations/logs/protobuf_log.h"
 
 namespace cairn::fuzz {
 namespace {

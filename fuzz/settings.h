@@ -4,7 +4,7 @@
 
 #include "fuzz/target.h"
 #include "src/base/text.h"
-#include "src/program/config/config.h"
+#include "src/config/config.h"
 #include "src/services/etcd/config/etcd_flags.h"
 
 namespace cairn::config {

@@ -24,7 +24,8 @@ def enum(path, name):
 def constants(kind):
     """Those of the store `files`, and of the jobs in it."""
     return {(int(number), name)
-            for folder in ("src/objects", "src/services/jobs", "src/services/objects", "src/services/s3")
+            for folder in ("src/objects", "src/services/jobs", "src/services/objects", "src/services/s3",
+                           "src/operations/disks")
             for path in (ROOT / folder).rglob("*.h")
             for name, number in re.findall(rf"\b{kind} k(\w+){{(\d+)}}", text(path))}
 

@@ -9,7 +9,8 @@ from sources import check_all, includes_of, is_test
 # The parts of a folder, from the lowest to the highest. A part may include those before the last "<" in front of it.
 # "." stands for the files in the folder itself.
 LAYERS = {
-    "src": "base < env raft < net < replication < library store < convert < cluster < objects < services < program",
+    "src": "base < env raft < net < replication < library store < convert < cluster < objects < services < config "
+           "< operations < program",
     "src/net": "framing tls < bridge transport http < relay",
     "src/replication": "wal snapshot < replica",
     "src/library": "node < .",
@@ -17,10 +18,8 @@ LAYERS = {
     "src/cluster": "background membership < version monitor < placement trust < apply archive leader witness "
                    "< member < datadir",
     "src/objects": ". < cipher < disk ledger < chain catalog < client manager < backup check remote < node",
-    "src/services": "frontend < console objects < etcd s3 zookeeper < members users < router stores "
-                    "< jobs mount pki primary sharding volumes < account setup < backup signon < s3_import",
-    "src/services/backup": "repository < transfer < wiring",
-    "src/services/etcd": "bolt state < backup < api restore < config json < migration < . < wiring",
+    "src/services": "frontend < console objects < etcd s3 zookeeper < router < jobs mount primary sharding volumes",
+    "src/services/etcd": "bolt state < backup < api restore < config json < . < wiring",
     "src/services/jobs": "spec < core < programs records < local planner sandbox worker < api < wiring",
     "src/services/mount": "tree < wire < client machine < cleaner fuse gateway < wiring",
     "src/services/primary": ". < pair < wiring",
@@ -28,8 +27,11 @@ LAYERS = {
     "src/services/sharding": "state < order < gateway < reshard < recovery wiring",
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
-    "src/program": "config declare data_node < offline logging < console < admin standby < server < witness "
-                   "< cli",
+    "src/operations": "common logs offline < backups members < disks < trust < users settings < status declare "
+                      "< stores setup sites imports",
+    "src/operations/backups": ". repository < transfer < wiring < commands",
+    "src/operations/users": ". < account < signon",
+    "src/program": "data_node < server < witness < cli",
 }
 RANKS = {folder: {part: rank for rank, layer in enumerate(layers.split("<")) for part in layer.split()}
          for folder, layers in LAYERS.items()}

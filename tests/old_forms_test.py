@@ -31,19 +31,19 @@ RULES = [
          }),
     Rule(r"\bstd::(?:async|promise)\b", "use env::OnWorker", "auto saved = std::async(Save);", {
         "src/library/node.cc": "the program's own threads wait for the node's loop",
-        "src/services/backup/transfer/": "blocking code, which has no loop that could take a result",
-        "src/services/backup/wiring/await_loop.h": "lets such code wait for a loop",
-        "src/services/s3_import/pass.cc": "see backup/transfer",
+        "src/operations/backups/transfer/": "blocking code, which has no loop that could take a result",
+        "src/operations/backups/wiring/await_loop.h": "lets such code wait for a loop",
+        "src/operations/imports/s3/pass.cc": "see backup/transfer",
     }),
     Rule(r"\bSetFrameHandler\(", "a new call between members is a transport::Endpoint; name its owner here",
          "host.SetFrameHandler(1, 2, handler);", {
              "src/cluster/member/": "hands out the frames; its own notices and the clock's are released formats",
-             "src/program/admin/backup_service.cc": "owns an Endpoint",
-             "src/program/admin/raft_view.cc": "a released format, with question and answer in one kind",
-             "src/services/backup/wiring/": "owns Endpoints",
+             "src/operations/backups/wiring/backup_service.cc": "owns an Endpoint",
+             "src/operations/status/raft_view.cc": "a released format, with question and answer in one kind",
+             "src/operations/backups/wiring/": "owns Endpoints",
              "src/services/router/store_router.cc": "the relay: streams on a hot path, in a released format",
              "src/services/sharding/order/": "calls to shards: batches on a hot path, in a released format",
-             "src/services/users/user_copies.cc": "a released format without tags",
+             "src/services/router/user_copies.cc": "a released format without tags",
          }),
     Rule(r"\[\]\((?:const )?(?:Status|Result<[^()]*>|Bytes|auto)&*\) \{\}",
          "an error vanishes: use a background::Job, or background::LogFailure",
@@ -56,7 +56,7 @@ RULES = [
          "an error vanishes: return it, or give it to background::LogFailure", "(void)co_await Propose(command);", {
              "src/objects/backup/block_mover.cc": "fails next if any block is missing",
              "src/services/mount/wiring/lost_files.cc": "a failed scan only leaves a path incomplete",
-             "src/services/signon/service.cc": "only waits a moment for the user's copies",
+             "src/operations/users/signon/service.cc": "only waits a moment for the user's copies",
          }),
     Rule(r"\bmessage\(\)\s*(?:\.(?:r?find|starts_with|ends_with|compare)\(|[=!]=)"
          r"|(?:[=!]=|\b(?:StrContains|StartsWith|EndsWith)\()\s*[\w.>()-]*\bmessage\(\)"
@@ -66,13 +66,13 @@ RULES = [
              "src/net/tls/credentials.cc": "see local_groups.cc",
              "src/objects/client/keyring.cc": "see local_groups.cc",
              "src/objects/node/own_disks.cc": "see local_groups.cc",
-             "src/program/admin/member_changes.cc": "cuts a prefix from a message",
+             "src/operations/members/member_changes.cc": "cuts a prefix from a message",
              "src/program/cli/command_line.cc": "only avoids saying the same words twice",
              "src/services/frontend/etcd/errors.cc": "decodes etcd's texts, which are its protocol",
              "src/services/jobs/local/tasks.cc": "cuts a message to its first line",
              "src/services/jobs/wiring/cluster_command.cc": "ends a message with a line break",
              "src/services/volumes/session/channel.cc": "see command_line.cc",
-             "src/services/volumes/wiring/volume_command.cc": "see command_line.cc",
+             "src/operations/stores/volume_command.cc": "see command_line.cc",
          }),
     Rule(r"\bEndpointList\b", "use client::BlockingClient", "client::EndpointList members(dialer);", {
         "src/services/frontend/client/": "implements it",
@@ -86,7 +86,7 @@ RULES = [
          scope=("src/services/", "src/objects/", "examples/queue_service/")),
     Rule(r"\b(?:Wal::Open|WriteCatalog|RenewIdentity|datadir::WriteIdentity)\(", "use datadir::FolderWriter",
          "auto log = wal::Wal::Open(env, options);", {
-             "src/program/config/data_dir.cc": "the member keeps its own identity",
+             "src/config/data_dir.cc": "the member keeps its own identity",
          }, scope=("src/program/", "src/services/", "src/operations/")),
 ]
 

@@ -12,16 +12,19 @@ from sources import check_all, includes_of, is_test
 
 # Only the code that starts a process or a node chooses an implementation of src/env.
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
-IMPLEMENTATION_USERS = ("src/program/cli/", "src/program/data_node/", "src/library/", "src/services/frontend/client/",
-                        "src/convert/", "src/services/etcd/migration/", "src/services/stores/", "src/services/users/",
-                        "src/services/jobs/local/", "src/services/setup/installation.",
-                        "src/services/setup/member_calls.", "src/services/setup/checks.",
-                        "src/services/setup/inventory.cc", "src/services/setup/departure.cc",
+IMPLEMENTATION_USERS = ("src/program/cli/", "src/operations/backups/commands/", "src/operations/common/cluster_client.",
+                        "src/operations/offline/commands.", "src/operations/offline/new_member.",
+                        "src/operations/status/inquiry.",
+                        "src/program/data_node/", "src/library/", "src/services/frontend/client/",
+                        "src/convert/", "src/operations/imports/etcd/", "src/operations/stores/", "src/operations/users/",
+                        "src/services/jobs/local/", "src/operations/setup/installation.",
+                        "src/operations/setup/member_calls.", "src/operations/setup/checks.",
+                        "src/operations/setup/inventory.cc", "src/operations/setup/departure.cc",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
-                        "src/services/volumes/wiring/local_database.cc",
-                        "src/services/backup/repository/folder_place.cc",
-                        "src/services/backup/repository/s3_client.cc")
+                        "src/operations/stores/local_database.cc",
+                        "src/operations/backups/repository/folder_place.cc",
+                        "src/operations/backups/repository/s3_client.cc")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.
 SYSTEM_USERS = ("src/env/posix/", "src/services/mount/fuse/")
 
@@ -68,30 +71,30 @@ SYSTEM_ALLOWED = {
          "the process itself: limit of open files, environment, names of signals"),
     "src/program/cli/standalone_command.cc":
         ({"csignal", "sys/stat.h", "unistd.h"}, "the process itself: it becomes the server, with private sockets"),
-    "src/program/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
-    "src/program/logging/audit_log.cc":
+    "src/config/memory.cc": ({"unistd.h"}, "how much memory the machine has"),
+    "src/operations/logs/audit_log.cc":
         ({"condition_variable", "csignal", "fcntl.h", "mutex", "sys/stat.h", "thread", "unistd.h"},
          "no loop waits for its disk"),
-    "src/program/logging/log_file.cc":
+    "src/operations/logs/log_file.cc":
         ({"fcntl.h", "filesystem", "sys/stat.h", "unistd.h"}, "any thread may rotate the log"),
-    "src/program/logging/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
-    "src/program/logging/log_names.h": ({"mutex"}, "any thread may log"),
-    "src/program/logging/log_output.cc":
+    "src/operations/logs/log_line.cc": ({"ctime"}, "takes a time given to it apart, reads no clock"),
+    "src/operations/logs/log_names.h": ({"mutex"}, "any thread may log"),
+    "src/operations/logs/log_output.cc":
         ({"csignal", "poll.h", "sys/eventfd.h", "unistd.h"},
          "the process's own log, written by a thread so that nobody waits for its reader"),
-    "src/program/logging/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
-    "src/program/logging/log_sink.cc":
+    "src/operations/logs/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
+    "src/operations/logs/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
-    "src/program/standby/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
-    "src/services/backup/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
-    "src/services/s3_import/pass.cc": ({"future", "mutex"}, "see pool.h"),
-    "src/services/backup/repository/file_place.cc": ({"mutex"}, "see pool.h"),
-    "src/services/backup/transfer/attached_bytes.cc": ({"mutex"}, "see pool.h"),
-    "src/services/backup/transfer/block_saver.h": ({"future"}, "see pool.h"),
-    "src/services/backup/transfer/cluster.cc": ({"thread"}, "see pool.h"),
-    "src/services/backup/transfer/cluster.h": ({"mutex"}, "see pool.h"),
-    "src/services/backup/transfer/refill.cc": ({"future"}, "see pool.h"),
-    "src/services/backup/wiring/await_loop.h": ({"future"}, "such a thread, or a standby's, waits for a loop"),
+    "src/operations/sites/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
+    "src/operations/backups/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
+    "src/operations/imports/s3/pass.cc": ({"future", "mutex"}, "see pool.h"),
+    "src/operations/backups/repository/file_place.cc": ({"mutex"}, "see pool.h"),
+    "src/operations/backups/transfer/attached_bytes.cc": ({"mutex"}, "see pool.h"),
+    "src/operations/backups/transfer/block_saver.h": ({"future"}, "see pool.h"),
+    "src/operations/backups/transfer/cluster.cc": ({"thread"}, "see pool.h"),
+    "src/operations/backups/transfer/cluster.h": ({"mutex"}, "see pool.h"),
+    "src/operations/backups/transfer/refill.cc": ({"future"}, "see pool.h"),
+    "src/operations/backups/wiring/await_loop.h": ({"future"}, "such a thread, or a standby's, waits for a loop"),
     "src/services/frontend/process_stats.cc":
         ({"dirent.h", "fstream", "sys/resource.h", "unistd.h"},
          "what the process uses, for metrics; no decision depends on it"),
@@ -100,7 +103,7 @@ SYSTEM_ALLOWED = {
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
     "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
-    "src/services/setup/installation.cc": ({"csignal"}, "names of signals"),
+    "src/operations/setup/installation.cc": ({"csignal"}, "names of signals"),
     "src/program/data_node/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/services/jobs/local/run_job.cc":
         ({"poll.h", "signal.h", "sys/signalfd.h"}, "the signals of the command's own process"),
@@ -124,7 +127,7 @@ SYSTEM_ALLOWED = {
     "src/services/volumes/sqlite/link_place.cc":
         ({"fstream", "sys/stat.h", "sys/sysmacros.h"}, "finds the mount of a link file"),
     "src/services/volumes/sqlite/password_file.cc": ({"sys/stat.h"}, "must not open a file that the program locks"),
-    "src/services/volumes/wiring/local_database.cc":
+    "src/operations/stores/local_database.cc":
         ({"csignal", "cstdio", "fcntl.h", "linux/limits.h", "linux/posix_acl.h", "sys/stat.h", "sys/xattr.h",
           "unistd.h"}, "the user's own database, its owner and its permissions"),
     "src/store/mvcc/tables/table_cache.h": ({"mutex"}, "the loop and several workers use the tables"),
@@ -160,7 +163,7 @@ def problem_in_public_header(path, header):
 
 def problem_in_product(path, quote, header):
     implementation = next((folder for folder in ENV_IMPLEMENTATIONS if header.startswith(folder)), None)
-    is_command = path.startswith("src/services/") and path.endswith("_command.cc")
+    is_command = path.startswith(("src/services/", "src/operations/")) and path.endswith("_command.cc")
     if implementation and not is_command and not path.startswith((implementation, *IMPLEMENTATION_USERS)):
         return "only code that starts a process chooses an implementation of src/env"
     if path.startswith(PURE) and header in IMPURE_HEADERS:

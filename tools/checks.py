@@ -184,7 +184,7 @@ def lives(seconds: float, upgrade: bool) -> Check:
         words += (f"--previous={previous_release.PROGRAMS}/cairn",)
     return Lives("lives/upgrade" if upgrade else "lives/new", words, max(seconds, LIFE_S),
                  (*PROGRAMS, PREVIOUS) if upgrade else PROGRAMS,
-                 ("tests/lives/", "src/cluster/", "src/program/", "src/services/backup/"),
+                 ("tests/lives/", "src/cluster/", "src/program/", "src/operations/"),
                  alone=True, needs_root=True, summary=r"\d+ lives passed, \d+ failed")
 
 

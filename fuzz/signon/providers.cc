@@ -1,6 +1,6 @@
 // The target oidc_file: the file of --oidc-file.
 #include "fuzz/target.h"
-#include "src/services/signon/provider_settings.h"
+#include "src/operations/users/signon/provider_settings.h"
 
 namespace cairn::signon::oidc_file_target {
 

@@ -1,6 +1,6 @@
 // The target web_token: what a client sends before it has signed on, and a provider's keys. The
 // lines of an input are the keys, the token's header, its claims and its signature.
-#include "src/services/signon/web_token.h"
+#include "src/operations/users/signon/web_token.h"
 
 #include "fuzz/target.h"
 #include "src/base/text.h"

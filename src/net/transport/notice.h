@@ -13,7 +13,7 @@ inline constexpr uint8_t kVitalsNotice = 128;  // src/cluster/monitor
 // src/cluster/membership/majority_clock.h
 inline constexpr uint8_t kClockQuestionNotice = 129, kClockAnswerNotice = 130;
 inline constexpr uint8_t kNearlyFullNotice = 131;  // src/cluster/member/disk_room.h
-inline constexpr uint8_t kLogNotice = 132;         // src/program/admin/raft_view.h
+inline constexpr uint8_t kLogNotice = 132;         // src/operations/status/raft_view.h
 inline constexpr uint8_t kAddressesNotice = 133;   // src/cluster/member/peer_addresses.h
 
 constexpr bool IsNotice(uint8_t kind) { return kind >= 128; }

@@ -11,7 +11,7 @@ namespace cairn::objects {
 
 void Fields(auto& io, Is<Roster::Holder> auto& v) { io(v.name, v.kind, v.secret); }
 void Fields(auto& io, Is<Roster> auto& v) {
-  std::string unused;  // it had the secret that the tokens of 0.3.0 shared
+  std::string unused = {};  // it had the secret that the tokens of 0.3.0 shared
   io(v.version, v.last_id, unused, v.holders);
 }
 

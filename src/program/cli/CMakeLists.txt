@@ -1,11 +1,6 @@
-cairn_library(cli SOURCES backup_command.cc backup_output.cc backup_sources.cc command_line.cc member_flags.cc
-  offline_flags.cc old_stores.cc repository_command.cc restore_command.cc root_client.cc services.cc
-  apply_command.cc settings_command.cc standalone_command.cc standby_command.cc
-  DEPS cairn_declare cairn_standby cairn_env_child cairn_data_node
-    cairn_config cairn_grpc_client cairn_etcd_restore cairn_new_member cairn_offline cairn_services)
+cairn_library(cli SOURCES command_line.cc old_stores.cc services.cc standalone_command.cc
+  DEPS cairn_data_node cairn_env_child cairn_operations cairn_services)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
-cairn_library(status_command SOURCES inquiry.cc raft_command.cc status_command.cc DEPS cairn_grpc_client cairn_monitor)
-target_link_libraries(cairn_cli PUBLIC cairn_status_command)
 cairn_test(cli_test SOURCES address_test.cc command_line_test.cc flags_test.cc settings_test.cc DEPS cairn_cli cairn_env_posix)
 
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)

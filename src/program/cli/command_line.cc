@@ -8,16 +8,16 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
-#include "src/program/cli/apply_command.h"
-#include "src/program/cli/backup_command.h"
-#include "src/program/cli/raft_command.h"
-#include "src/program/cli/repository_command.h"
+#include "src/config/data_dir.h"
+#include "src/operations/backups/commands/backup_command.h"
+#include "src/operations/backups/commands/repository_command.h"
+#include "src/operations/declare/apply_command.h"
+#include "src/operations/settings/settings_command.h"
+#include "src/operations/sites/standby_command.h"
+#include "src/operations/status/raft_command.h"
+#include "src/operations/status/status_command.h"
 #include "src/program/cli/services.h"
-#include "src/program/cli/settings_command.h"
 #include "src/program/cli/standalone_command.h"
-#include "src/program/cli/standby_command.h"
-#include "src/program/cli/status_command.h"
-#include "src/program/config/data_dir.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/frontend/config/address.h"
 #include "src/services/frontend/config/flags.h"
@@ -356,6 +356,8 @@ Result<Request> ReadServer(std::string_view command, std::span<const std::string
 
 Result<Request> ReadCall(Result<frontend::Invocation> call, const membership::LookUp& look_up) {
   if (!call.ok()) return call.status();
+  call->services = AllServices;
+  call->member_flags = &AllFlags();
   const std::string_view name = call->command->name;
   Request request;
   if (call->verb->run != nullptr) {
@@ -365,12 +367,12 @@ Result<Request> ReadCall(Result<frontend::Invocation> call, const membership::Lo
     if (call->On("json")) return PrintHelpAsJson();
     return PrintHelp(call->operands.empty() ? "" : call->operands.front());
   } else if (name == "restore") {
-    auto flags = ReadRestoreFlags(*call, look_up, &request.config);
+    auto flags = backup::ReadRestoreFlags(*call, look_up, &request.config);
     if (!flags.ok()) return flags.status();
     request.action = Action::kRestore;
     request.restore = *std::move(flags);
   } else {
-    auto folder = ReadFolderFlags(*call);
+    auto folder = offline::ReadFolderFlags(*call);
     if (!folder.ok()) return folder.status();
     request.action = name == "recover" ? Action::kRecover : Action::kVerify;
     request.folder = *std::move(folder);
@@ -382,16 +384,24 @@ Result<Request> ReadCall(Result<frontend::Invocation> call, const membership::Lo
 
 std::span<const frontend::Command> AllCommands() {
   static const std::vector<frontend::Command> kCommands = [] {
-    std::vector<frontend::Command> all = {ServerCommand(),     WitnessCommand(), ConfigCommand(),
-                                          StatusCommand(),     RaftCommand(),    BackupCommand(),
-                                          RepositoryCommand(), RestoreCommand(), VerifyCommand(),
-                                          RecoverCommand(),    HelpCommand(),    VersionCommand()};
+    std::vector<frontend::Command> all = {ServerCommand(),
+                                          WitnessCommand(),
+                                          ConfigCommand(),
+                                          status::StatusCommand(),
+                                          status::RaftCommand(),
+                                          backup::BackupCommand(),
+                                          backup::RepositoryCommand(),
+                                          backup::RestoreCommand(),
+                                          offline::VerifyCommand(),
+                                          offline::RecoverCommand(),
+                                          HelpCommand(),
+                                          VersionCommand()};
     for (const frontend::Service& service : AllServices())
       all.insert(all.end(), service.commands.begin(), service.commands.end());
-    all.push_back(SettingsCommand());
-    all.push_back(ApplyCommand());
+    all.push_back(settings::SettingsCommand());
+    all.push_back(declare::ApplyCommand());
     all.push_back(StandaloneCommand());
-    all.push_back(StandbyCommand());
+    all.push_back(standby::StandbyCommand());
     return all;
   }();
   return kCommands;

@@ -5,9 +5,10 @@
 #include <string>
 
 #include "src/base/status.h"
+#include "src/config/config.h"
 #include "src/env/file.h"
-#include "src/program/cli/offline_flags.h"
-#include "src/program/config/config.h"
+#include "src/operations/backups/commands/restore_flags.h"
+#include "src/operations/offline/commands.h"
 #include "src/services/frontend/command.h"
 
 namespace cairn::cli {
@@ -20,12 +21,12 @@ enum class Action : uint8_t { kPrint, kServe, kVerify, kRecover, kRestore, kRun 
 
 struct Request {
   Action action = Action::kPrint;
-  std::string text;                // kPrint: what to print on stdout, with its end of line
-  config::Config config;           // kServe, kRestore
-  FolderFlags folder;              // kVerify, kRecover
-  RestoreFlags restore = {};       // kRestore
-  frontend::Invocation call = {};  // kRun
-  bool as_etcd = false;            // the program is called etcd
+  std::string text;                   // kPrint: what to print on stdout, with its end of line
+  config::Config config;              // kServe, kRestore
+  offline::FolderFlags folder;        // kVerify, kRecover
+  backup::RestoreFlags restore = {};  // kRestore
+  frontend::Invocation call = {};     // kRun
+  bool as_etcd = false;               // the program is called etcd
 };
 
 // `arguments` are those of main(), including the program's name: `cairn server --name=m1`. If the

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "src/base/text.h"
+#include "src/config/data_dir.h"
 #include "src/env/posix/file.h"
-#include "src/program/config/data_dir.h"
 
 namespace cairn::cli::command_line_test {
 namespace {

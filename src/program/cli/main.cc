@@ -21,38 +21,38 @@
 #include "src/cluster/member/log_folder.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/version/version.h"
-#include "src/env/disk_reads.h"
+#include "src/config/data_dir.h"
+#include "src/config/descriptors.h"
+#include "src/config/member_flags.h"
 #include "src/env/posix/address.h"
 #include "src/env/posix/file.h"
 #include "src/env/posix/limits.h"
-#include "src/env/posix/question.h"
 #include "src/env/posix/real_env.h"
 #include "src/env/posix/real_loops.h"
 #include "src/env/posix/signals.h"
 #include "src/env/posix/supervisor.h"
 #include "src/env/timer.h"
 #include "src/net/tls/network.h"
-#include "src/program/admin/host_monitor.h"
-#include "src/program/cli/backup_sources.h"
+#include "src/operations/backups/commands/backup_sources.h"
+#include "src/operations/backups/commands/restore_command.h"
+#include "src/operations/common/cluster_client.h"
+#include "src/operations/logs/audit_log.h"
+#include "src/operations/logs/log_sink.h"
+#include "src/operations/logs/protobuf_log.h"
+#include "src/operations/offline/commands.h"
+#include "src/operations/offline/lone_member.h"
+#include "src/operations/offline/new_member.h"
+#include "src/operations/offline/offline.h"
+#include "src/operations/offline/outside_data.h"
+#include "src/operations/sites/switch.h"
+#include "src/operations/status/host_monitor.h"
 #include "src/program/cli/command_line.h"
-#include "src/program/cli/member_flags.h"
 #include "src/program/cli/old_stores.h"
-#include "src/program/cli/restore_command.h"
-#include "src/program/cli/root_client.h"
 #include "src/program/cli/services.h"
-#include "src/program/config/data_dir.h"
-#include "src/program/config/descriptors.h"
-#include "src/program/logging/audit_log.h"
-#include "src/program/logging/log_sink.h"
-#include "src/program/logging/protobuf_log.h"
-#include "src/program/offline/lone_member.h"
-#include "src/program/offline/offline.h"
-#include "src/program/offline/skipping.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
 #include "src/program/server/old_cluster.h"
 #include "src/program/server/server.h"
-#include "src/program/standby/switch.h"
 #include "src/program/witness/process.h"
 #include "src/services/etcd/restore/conversion.h"
 #include "src/services/frontend/command.h"
@@ -93,7 +93,7 @@ Result<bool> ForceNewCluster(const config::Config& config) {
   if (!old.ok()) return old;
   auto plan = offline::PlanLoneMember(real.env(), folder);
   if (!plan.ok()) return plan.status();
-  plan->stores.commands = RecoverCommands();
+  plan->stores.commands = offline::RecoverCommands(AllServices());
   plan->stores.skips_at = real.loop().UnixNanos();
   log::Warn("--force-new-cluster: remove this flag before the next start",
             {{"plan", offline::Describe(*plan)}});
@@ -143,8 +143,8 @@ Status SwitchToPromotedStores(const config::Config& config) {
   folder.files = member::RealFilesKind();
   const auto lock = offline::LockFolder(real.env().files, folder);
   if (!lock.ok()) return lock.status();
-  return standby::Switch({real.env(), folder, RecoverCommands(), [&real] { real.loop().Run(); },
-                          [&real] { real.loop().Stop(); }});
+  return standby::Switch({real.env(), folder, offline::RecoverCommands(AllServices()),
+                          [&real] { real.loop().Run(); }, [&real] { real.loop().Stop(); }});
 }
 
 // One run of a member. The process may restart itself, see main().
@@ -242,7 +242,7 @@ class Life {
                         {env::posix::AddressesOf, env::posix::NameOf});
     if (!network.ok()) return network.status();
     peer_network_ = *std::move(network);
-    host_monitor_ = std::make_unique<admin::HostMonitor>(peers(), *client_network_, config_);
+    host_monitor_ = std::make_unique<status::HostMonitor>(peers(), *client_network_, config_);
     return OkStatus();
   }
 
@@ -397,7 +397,7 @@ class Life {
   env::posix::RealLoops loops_{real_};
   std::unique_ptr<env::Network> client_network_;
   std::unique_ptr<env::Network> peer_network_;
-  std::unique_ptr<admin::HostMonitor> host_monitor_;
+  std::unique_ptr<status::HostMonitor> host_monitor_;
   std::unique_ptr<server::OldCluster> old_cluster_;
   std::optional<env::Routine<>> belonging_;
   std::unique_ptr<server::FirstStart> first_start_;
@@ -406,127 +406,12 @@ class Life {
   env::Timer data_timer_{loop()};
   Status failure_;
   int status_ = 0;
-  bool forced_ = false;  // --force-new-cluster has counted in this run
+  bool forced_ = false;     // --force-new-cluster has counted in this run
   bool from_etcd_ = false;  // this run has converted the files of etcd
   bool stopping_ = false;
 };
 
 int Serve(config::Config config) { return Life(std::move(config)).Run(); }
-
-// A missing folder, or a member that runs in it, is the caller's mistake.
-int CannotInspect(const Status& why) {
-  const bool mistake =
-      why.code() == StatusCode::kNotFound || why.code() == StatusCode::kUnavailable;
-  return Complain(why.message(), mistake ? kBadCommandLine : kCannotStart);
-}
-
-// Returns 0 if nothing is damaged.
-int Verify(const FolderFlags& flags) {
-  env::posix::RealEnv real;
-  const offline::OfflineFolder folder =
-      offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
-  auto lock = offline::LockFolder(real.env().files, folder);
-  if (!lock.ok()) return CannotInspect(lock.status());
-  env::UncachedFiles disk(real.env().files);
-  auto found = offline::Inspect({real.loop(), disk, real.env().network}, folder);
-  if (!found.ok()) return CannotInspect(found.status());
-  std::fputs(offline::Describe(*found).c_str(), stdout);
-  return found->whole() ? 0 : kCannotStart;
-}
-
-// Returns 0 if it is done or there is nothing to do.
-int Recover(const FolderFlags& flags) {
-  env::posix::RealEnv real;
-  const offline::OfflineFolder folder =
-      offline::RealFolder(flags.data_dir, flags.wal_dir, env::posix::MemoryLimit());
-  auto plan = offline::PlanLoneMember(real.env(), folder, flags.peer_urls, flags.skip_sharded);
-  if (!plan.ok()) return CannotInspect(plan.status());
-  const std::string place = offline::DescribePlace(*plan);
-  plan->stores.commands = RecoverCommands();
-  plan->stores.skips_at = real.loop().UnixNanos();
-  std::fputs(offline::Describe(*plan).c_str(), stdout);
-  if (plan->alone_already && !flags.yes) {
-    std::fputs("Nothing was changed. If the directory is a copy, give --yes.\n", stdout);
-    std::fputs(place.c_str(), stdout);
-    return 0;
-  }
-  std::fflush(stdout);
-  if (!flags.yes && !(env::posix::CanAsk() && env::posix::Agrees("Do it?"))) {
-    std::fputs("Nothing was changed. Give --yes to do it.\n", stdout);
-    return kCannotStart;
-  }
-  Status outcome;
-  const auto making = offline::MakeLoneMember(real.env(), folder, *plan, /*new_cluster=*/true,
-                                              [&](const Status& status) {
-                                                outcome = status;
-                                                real.loop().Stop();
-                                              });
-  real.loop().Run();
-  if (!outcome.ok()) return Complain(outcome.message(), kCannotStart);
-  std::fputs(
-      plan->alone_already
-          ? "Its cluster's identity is renewed.\n"
-          : "This member is a cluster of its own now. Start it without --initial-cluster, or with "
-            "--initial-cluster-state=existing.\n",
-      stdout);
-  std::fputs(offline::kNoteOnSkip, stdout);
-  std::fputs(
-      "Backups by the cluster's settings pause. The status warns until you set backup-repository "
-      "again, or remove it.\n",
-      stdout);
-  std::fputs(place.c_str(), stdout);
-  std::fputs(NotesOn(plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back).c_str(),
-             stdout);
-  return 0;
-}
-
-// The same member as at a first start with these settings.
-config::Identity NewIdentity(const config::Config& config, Random& random) {
-  const bool alone = config.initial_cluster.size() == 1;
-  return {.cluster = alone ? datadir::DrawClusterId(random) : config.cluster,
-          .self = config.self,
-          .name = config.name,
-          .token = config.initial_cluster_token,
-          .first_members = config.initial_cluster};
-}
-
-offline::OfflineFolder NewFolder(const config::Config& config) {
-  offline::OfflineFolder folder =
-      offline::RealFolder(config.data_dir, config.wal_dir, env::posix::MemoryLimit());
-  folder.files = member::RealFilesKind();
-  return folder;
-}
-
-int64_t UnixNow() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
-}
-
-int Restore(const config::Config& config, const RestoreFlags& flags) {
-  env::posix::RealEnv real;
-  datadir::RestoreOptions options{.backup = flags.backup,
-                                  .check_hash = flags.check_hash,
-                                  .bump_revision = flags.bump_revision,
-                                  .identity = NewIdentity(config, real.env().executor.random()),
-                                  .folder = NewFolder(config),
-                                  .skips = flags.skips};
-  logging::LogNames names;
-  names.SetSelf(kNobody, config.name);
-  const auto audit_log = logging::AuditLog::Open(config.log, UnixNow, names);
-  if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
-  Result<std::string> told = RunRestore(real, std::move(options), flags);
-  // A witness gets no directory.
-  if (told.ok() && flags.skips && datadir::ReadIdentity(real.env().files, config.data_dir).ok())
-    *told += offline::kNoteOnSkip;
-  audit::Write(audit::Kind::kChange, {.service = "process",
-                                      .call = "Restore",
-                                      .user = "uid:" + std::to_string(::getuid()),
-                                      .target = config.data_dir,
-                                      .key = flags.backup,
-                                      .error = told.status().message()});
-  if (!told.ok()) return Complain(told.status().message(), kCannotStart);
-  std::fputs(told->c_str(), stdout);
-  return 0;
-}
 
 // Compares resolved paths, so that spelling and links do not matter.
 Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
@@ -535,29 +420,30 @@ Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
 }
 
 Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
-  const auto config = ReadMemberFlags(flags, env::posix::AddressesOf);
+  const auto config = config::ReadMemberFlags(flags, env::posix::AddressesOf);
   if (!config.ok()) return config.status();
   if (Status s = CheckPlaces(config->data_dir, config->wal_dir); !s.ok()) return s;
   env::posix::RealEnv real;
-  return frontend::NewMember{NewIdentity(*config, real.loop().random()), NewFolder(*config)};
+  return frontend::NewMember{offline::NewIdentity(*config, real.loop().random()),
+                             offline::NewFolder(*config)};
 }
 
 int RunVerb(frontend::Invocation call) {
   call.read_member = ReadNewMember;
   call.connect = [&call]() -> Result<std::unique_ptr<frontend::RootClient>> {
-    auto cluster = ClusterClient::Make(call);
+    auto cluster = operations::ClusterClient::Make(call);
     if (!cluster.ok()) return cluster.status();
     return std::unique_ptr<frontend::RootClient>(*std::move(cluster));
   };
   std::function<void()> on_success = [] {};
-  call.open_backup = [&] { return OpenBackup(call, &on_success); };
+  call.open_backup = [&] { return backup::OpenBackup(call, &on_success); };
   // For a data node.
   logging::LogNames names;
   const auto audit_log = logging::AuditLog::Open({.outputs = {},
                                                   .audit_folder = call.Get("audit-log"),
                                                   .audit_access = call.On("audit-log-data"),
                                                   .audit_bytes = 256 << 20},
-                                                 UnixNow, names);
+                                                 logging::UnixNow, names);
   if (!audit_log.ok()) return Complain(audit_log.status().message(), kBadCommandLine);
   const Result<int> status = call.verb->run(call);
   if (status.ok() && *status == 0) on_success();
@@ -597,9 +483,9 @@ int Main(const std::vector<std::string>& arguments, const std::vector<std::strin
     // As etcd does. Supervisors do not start such a member again.
     return status == kRemoved && request->as_etcd ? 0 : status;
   }
-  if (restore) return Restore(request->config, request->restore);
-  if (request->action == Action::kVerify) return Verify(request->folder);
-  if (request->action == Action::kRecover) return Recover(request->folder);
+  if (restore) return backup::RestoreMember(request->config, request->restore);
+  if (request->action == Action::kVerify) return offline::Verify(request->folder);
+  if (request->action == Action::kRecover) return offline::Recover(request->folder);
   std::fputs(request->text.c_str(), stdout);
   return 0;
 }

@@ -6,28 +6,31 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/config/setting_rules.h"
 #include "src/env/posix/limits.h"
-#include "src/program/config/setting_rules.h"
+#include "src/operations/backups/wiring/service.h"
+#include "src/operations/disks/service.h"
+#include "src/operations/imports/etcd/command.h"
+#include "src/operations/imports/s3/import_command.h"
+#include "src/operations/imports/zookeeper/import_command.h"
+#include "src/operations/members/member_command.h"
+#include "src/operations/setup/join_command.h"
+#include "src/operations/stores/store_command.h"
+#include "src/operations/stores/volume_command.h"
+#include "src/operations/trust/service.h"
+#include "src/operations/users/account/service.h"
+#include "src/operations/users/signon/service.h"
+#include "src/operations/users/user_command.h"
 #include "src/program/data_node/data_node_command.h"
-#include "src/services/account/service.h"
-#include "src/services/backup/wiring/service.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/jobs/api/api.h"
 #include "src/services/jobs/wiring/service.h"
-#include "src/services/members/member_command.h"
 #include "src/services/mount/wiring/service.h"
-#include "src/services/objects/commands.h"
 #include "src/services/objects/service.h"
-#include "src/services/pki/service.h"
 #include "src/services/primary/wiring/service.h"
 #include "src/services/s3/link/append_command.h"
 #include "src/services/s3/wiring/service.h"
-#include "src/services/s3_import/import_command.h"
-#include "src/services/setup/join_command.h"
 #include "src/services/sharding/wiring/service.h"
-#include "src/services/signon/service.h"
-#include "src/services/stores/store_command.h"
-#include "src/services/users/user_command.h"
 #include "src/services/volumes/wiring/service.h"
 #include "src/services/zookeeper/wiring/service.h"
 
@@ -78,13 +81,16 @@ std::span<const frontend::Service> AllServices() {
         {.commands = {members::MemberCommand(), stores::StoreCommand(), users::UserCommand()}},
         etcd::AsService(),
         zookeeper::AsService(),
+        {.commands = {etcd::migration::MigrateCommand(), zookeeper::ImportCommand()}},
         objects::AsService(env::posix::CoreLimit(), s3::HasGateway),
+        objects::DisksService(),
         s3::AsService(own_paths, env::posix::CoreLimit()),
         {.commands = {objects::DiskCommand(), objects::NodeCommand(),
                       data_node::DataNodeCommand(own_paths),
                       objects::ObjectsCommand(s3::AppendLines)}},
         mount::AsService(),
         volumes::AsService(),
+        {.commands = {volumes::VolumeCommand()}},
         jobs::AsService(),
         primary::AsService(),
         sharding::AsService(),
@@ -126,26 +132,6 @@ const config::FlagTable& AllFlags() {
     return table;
   }();
   return kTable;
-}
-
-std::string NotesOn(std::span<const std::string> kinds,
-                    std::string_view frontend::OutsideData::*note) {
-  std::string notes;
-  for (const frontend::Service& service : AllServices()) {
-    for (const frontend::OutsideData& data : service.outside_data) {
-      if (std::ranges::count(kinds, data.kind) > 0) notes += data.*note;
-    }
-  }
-  return notes;
-}
-
-std::map<std::string, std::string> RecoverCommands() {
-  std::map<std::string, std::string> commands;
-  for (const frontend::Service& service : AllServices()) {
-    for (const frontend::OutsideData& data : service.outside_data)
-      commands.emplace(data.kind, data.recover_command());
-  }
-  return commands;
 }
 
 }  // namespace cairn::cli

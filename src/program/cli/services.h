@@ -1,12 +1,9 @@
 // The services of this program.
 #pragma once
 
-#include <map>
 #include <span>
-#include <string>
-#include <string_view>
 
-#include "src/program/config/config.h"
+#include "src/config/config.h"
 #include "src/services/frontend/service.h"
 
 namespace cairn::cli {
@@ -20,11 +17,5 @@ Status ConfigureServices(const config::FlagValues& values, config::TextOfFile re
                          config::Config* member);
 // Those of the process and of all services.
 const config::FlagTable& AllFlags();
-
-// The lines that services have for the operator, about stores of these kinds.
-std::string NotesOn(std::span<const std::string> kinds,
-                    std::string_view frontend::OutsideData::*note);
-// For offline::StoresPlan::commands.
-std::map<std::string, std::string> RecoverCommands();
 
 }  // namespace cairn::cli

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "src/config/setting_rules.h"
+#include "src/operations/settings/calls.h"
 #include "src/program/cli/services.h"
-#include "src/program/config/setting_rules.h"
-#include "src/services/frontend/settings_calls.h"
 
 namespace cairn::config::settings_test {
 namespace {

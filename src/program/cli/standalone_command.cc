@@ -16,9 +16,9 @@
 #include "src/env/posix/child.h"
 #include "src/env/posix/error.h"
 #include "src/env/posix/file.h"
-#include "src/program/cli/apply_command.h"
-#include "src/program/cli/root_client.h"
-#include "src/program/declare/minio_variables.h"
+#include "src/operations/common/cluster_client.h"
+#include "src/operations/declare/apply_command.h"
+#include "src/operations/declare/minio_variables.h"
 #include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
@@ -67,7 +67,8 @@ class Standalone {
     if (!call_.Variable("ETCD_CONFIG_FILE").empty())
       return Invalid("ETCD_CONFIG_FILE would hide this command's settings; use `cairn server`");
     for (const std::string& path : call_.All("apply")) {
-      if (Status s = declare::ReadDeclaration(path, SourcesOf(call_), &settings_.declared); !s.ok())
+      if (Status s = declare::ReadDeclaration(path, declare::SourcesOf(call_), &settings_.declared);
+          !s.ok())
         return s;
     }
     LimitDefaultKey();
@@ -128,7 +129,7 @@ class Standalone {
   Result<int> CheckClientUrlsWith(const frontend::Invocation& apply) const {
     const Status if_open = CheckClientUrls(/*closed=*/false);
     if (if_open.ok()) return 0;
-    const auto cluster = ClusterClient::Make(apply);
+    const auto cluster = operations::ClusterClient::Make(apply);
     if (!cluster.ok()) return cluster.status();
     frontend::RootClient& member = **cluster;
     const Result<std::string> closed = member.Ask(frontend::kGetClosedCall);
@@ -198,14 +199,14 @@ class Standalone {
     }
     const auto child = env::posix::Child::Start(options);
     if (!child.ok()) return client::Failed(child.status());
-    const frontend::Command command = ApplyCommand();
+    const frontend::Command command = declare::ApplyCommand();
     // An upgrade may convert the data first.
     const frontend::Invocation apply{.command = &command,
                                      .verb = command.verbs.data(),
                                      .environment = call_.environment,
                                      .flags = {{"endpoints", socket}, {"wait", "1h"}}};
-    Result<int> status = ApplyDeclaration(settings_.declared, apply,
-                                          [&child] { return (*child)->Poll().has_value(); });
+    Result<int> status = declare::ApplyDeclaration(
+        settings_.declared, apply, [&child] { return (*child)->Poll().has_value(); });
     if (status.ok() && *status == 0) status = CheckClientUrlsWith(apply);
     (*child)->Signal(SIGTERM);
     (*child)->Wait();
@@ -242,7 +243,7 @@ class Standalone {
 
 Result<int> RunStandalone(const frontend::Invocation& call) {
   Result<declare::MinioSettings> settings =
-      declare::ReadMinioVariables(call.environment, SourcesOf(call));
+      declare::ReadMinioVariables(call.environment, declare::SourcesOf(call));
   if (!settings.ok()) return settings.status();
   return Standalone(call, *std::move(settings)).Run();
 }

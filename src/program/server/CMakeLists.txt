@@ -6,7 +6,7 @@ cairn_library(first_start
 # The process: a member with its services.
 cairn_library(server
   SOURCES budgets.cc hand_over.cc probes.cc server.cc
-  DEPS cairn_first_start cairn_admin cairn_offline cairn_config cairn_http cairn_member_files
+  DEPS cairn_first_start cairn_operations cairn_offline cairn_config cairn_http cairn_member_files
     cairn_logging cairn_standby)
 
 cairn_test(server_test

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "src/program/config/descriptors.h"
+#include "src/config/descriptors.h"
 #include "src/services/frontend/metrics_text.h"
 
 namespace cairn::server {

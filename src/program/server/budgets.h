@@ -4,9 +4,9 @@
 #include <cstddef>
 
 #include "src/base/memory_pool.h"
+#include "src/config/config.h"
+#include "src/config/memory.h"
 #include "src/net/http/server.h"
-#include "src/program/config/config.h"
-#include "src/program/config/memory.h"
 #include "src/services/frontend/service.h"
 
 namespace cairn::server {

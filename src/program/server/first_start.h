@@ -10,7 +10,7 @@
 //     (docs/internals/snapshots.md#damage). That costs nothing, since it has to catch up anyway.
 //   - That member has run before: it waits until the cluster has replaced it by one with a new id.
 //     With --initial-cluster-state=auto it asks for that itself, and likewise to be added
-//     (src/program/admin/member_changes.h).
+//     (src/operations/members/member_changes.h).
 //   - No log holds an entry, and those that answer are a majority together with it: the cluster
 //     begins with them, unless the state is `existing`. With `auto` or --initial-cluster-needs-all,
 //     which is the default with --address, all must answer.
@@ -36,9 +36,9 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
+#include "src/config/config.h"
 #include "src/env/env.h"
 #include "src/net/transport/introduction_client.h"
-#include "src/program/config/config.h"
 #include "src/program/server/joining.h"
 #include "src/program/server/vacancy.h"
 

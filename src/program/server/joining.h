@@ -13,10 +13,10 @@
 
 #include "src/base/status.h"
 #include "src/cluster/membership/introduction.h"
+#include "src/config/config.h"
+#include "src/config/data_dir.h"
 #include "src/env/env.h"
 #include "src/env/routine.h"
-#include "src/program/config/config.h"
-#include "src/program/config/data_dir.h"
 
 namespace cairn::server {
 

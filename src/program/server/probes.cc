@@ -1,4 +1,4 @@
-#include "src/program/admin/client_port.h"
+#include "src/operations/common/client_port.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/server.h"
 
@@ -17,7 +17,7 @@ Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::C
 
 Result<std::unique_ptr<http::Server>> AnswerProbes(env::Env env, const config::Config& config,
                                                    const etcd::Probes& probes) {
-  http::Options options = admin::ToHttpOptions(config.etcd, HttpForMetrics(config));
+  http::Options options = operations::ToHttpOptions(config.etcd, HttpForMetrics(config));
   options.http2 = false;
   auto server = http::Server::Create(env, options);
   etcd::ServeProbes(*server, probes);

@@ -16,26 +16,26 @@
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/reserve_file.h"
 #include "src/cluster/membership/commands.h"
+#include "src/config/data_dir.h"
+#include "src/config/descriptors.h"
+#include "src/config/memory.h"
 #include "src/env/timer.h"
 #include "src/net/http/server.h"
 #include "src/net/tls/network.h"
 #include "src/objects/node/node.h"
-#include "src/program/admin/backup_service.h"
-#include "src/program/admin/client_port.h"
-#include "src/program/admin/host_monitor.h"
-#include "src/program/admin/members_service.h"
-#include "src/program/admin/running_services.h"
-#include "src/program/admin/settings_service.h"
-#include "src/program/admin/status_service.h"
-#include "src/program/admin/stores_service.h"
-#include "src/program/admin/strangers_service.h"
-#include "src/program/config/data_dir.h"
-#include "src/program/config/descriptors.h"
-#include "src/program/config/memory.h"
-#include "src/program/logging/trouble_log.h"
+#include "src/operations/backups/wiring/backup_service.h"
+#include "src/operations/common/client_port.h"
+#include "src/operations/common/running_services.h"
+#include "src/operations/logs/trouble_log.h"
+#include "src/operations/members/members_service.h"
+#include "src/operations/settings/settings_service.h"
+#include "src/operations/sites/service.h"
+#include "src/operations/status/host_monitor.h"
+#include "src/operations/status/status_service.h"
+#include "src/operations/stores/stores_service.h"
+#include "src/operations/users/strangers_service.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/hand_over.h"
-#include "src/program/standby/service.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/frontend/service.h"
@@ -119,7 +119,7 @@ member::MemberOptions ToMemberOptions(const config::Config& config, const config
 // What the main loop knows for the status and the metrics.
 class MachineFigures final : public frontend::Running {
  public:
-  MachineFigures(const admin::HostMonitor& host_monitor, const MemoryPool& memory)
+  MachineFigures(const status::HostMonitor& host_monitor, const MemoryPool& memory)
       : host_monitor_(host_monitor), memory_(memory) {}
 
   void Describe(cairnpb::Vitals* vitals) const override {
@@ -131,7 +131,7 @@ class MachineFigures final : public frontend::Running {
   }
 
  private:
-  const admin::HostMonitor& host_monitor_;
+  const status::HostMonitor& host_monitor_;
   const MemoryPool& memory_;
 };
 
@@ -139,7 +139,7 @@ class MachineFigures final : public frontend::Running {
 class ServerImpl final : public Server {
  public:
   ServerImpl(env::Env env, env::Network& clients, http::ConnectionLoops loops,
-             config::Config config, logging::LogNames& names, admin::HostMonitor& host_monitor,
+             config::Config config, logging::LogNames& names, status::HostMonitor& host_monitor,
              env::Task free_ports, env::Task restart, env::Task removed, env::Task ready)
       : env_(env),
         client_env_{env.executor, env.files, clients},
@@ -198,7 +198,7 @@ class ServerImpl final : public Server {
   config::Config config_;
   MemoryPool memory_{MemoryOf(config_).clients};  // outlives the services and their loops
   logging::LogNames& names_;
-  admin::HostMonitor& host_monitor_;
+  status::HostMonitor& host_monitor_;
   env::Task free_ports_;
   env::Task restart_;
   env::Task removed_;
@@ -209,17 +209,17 @@ class ServerImpl final : public Server {
   std::vector<std::unique_ptr<env::Network>> networks_;  // with TLS, of the group loops
   std::deque<Home> homes_;                               // by env::Lane
   env::Network* peers_ = &env_.network;                  // of the first group's loop
-  std::optional<admin::ClientPort> port_;
+  std::optional<operations::ClientPort> port_;
   frontend::ObjectStore objects_;
   std::vector<std::unique_ptr<frontend::Running>> services_;
   env::Task stopped_;
   env::Timer stop_timer_{env_.executor};
 
   // These belong to the first group's loop.
-  std::unique_ptr<admin::StatusService> status_;
-  std::unique_ptr<admin::StoresService> stores_;
-  std::unique_ptr<admin::BackupService> backups_;
-  std::optional<admin::RunningServices> running_;
+  std::unique_ptr<status::StatusService> status_;
+  std::unique_ptr<stores::StoresService> stores_;
+  std::unique_ptr<backup::BackupService> backups_;
+  std::optional<operations::RunningServices> running_;
   std::unique_ptr<logging::TroubleLog> troubles_;
   std::optional<env::Timer> publish_timer_;
   bool publish_failed_ = false;
@@ -305,7 +305,7 @@ Status ServerImpl::OpenHomes() {
 
 Status ServerImpl::OpenClientPort() {
   const frontend::Budget budget = BudgetOf(config_, etcd::SetupOf(config_.etcd).weight, memory_);
-  http::Options options = admin::ToHttpOptions(config_.etcd, HttpForClients(config_, budget));
+  http::Options options = operations::ToHttpOptions(config_.etcd, HttpForClients(config_, budget));
   options.memory = memory_.Add("etcd", options.server_budget_bytes);
   auto http = NewHttpServer(options);
   if (!http.ok()) return http.status();
@@ -336,7 +336,7 @@ frontend::Process ServerImpl::ProcessFor(member::HostView& view, const frontend:
           .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
           .login_for = std::bind_front(&router::EtcdFrontEnd::LoginFor, &front_end),
           .removed = [this] { env_.executor.Post([this] { OnRemoved(); }); },
-          .add_part = std::bind_front(&admin::RunningServices::Add, &*running_)};
+          .add_part = std::bind_front(&operations::RunningServices::Add, &*running_)};
 }
 
 void ServerImpl::Keep(const member::HostView& view, std::unique_ptr<frontend::Running> service) {
@@ -360,12 +360,13 @@ Status ServerImpl::StartServices() {
   const auto restart = [this] { TellMain([this] { restart_(); }); };
   Keep(host, standby::ServeSite({ProcessFor(host, {}, {}), host, *config_.settings, restart}));
   frontend::CallTable& calls = running_->CallsOn(host);
-  Keep(host, admin::ServeStrangers(host, front_end, calls));
-  Keep(host, admin::ServeSettings({host, front_end, calls, *config_.settings,
-                                   std::bind_front(&admin::RunningServices::OnSettings, &*running_),
-                                   [this] { return status_->CurrentReport(); }}));
-  Keep(host, admin::ServeMembers({host.executor(), host.env().files, *peers_}, host, front_end,
-                                 calls, config_));
+  Keep(host, users::ServeStrangers(host, front_end, calls));
+  Keep(host, settings::ServeSettings(
+                 {host, front_end, calls, *config_.settings,
+                  std::bind_front(&operations::RunningServices::OnSettings, &*running_),
+                  [this] { return status_->CurrentReport(); }}));
+  Keep(host, members::ServeMembers({host.executor(), host.env().files, *peers_}, host, front_end,
+                                   calls, config_));
   if (objects_.node) objects_.node->Start();
   return OkStatus();
 }
@@ -386,13 +387,13 @@ void ServerImpl::StartAdmin() {
   router::EtcdFrontEnd& front_end = port_->front_end();
   const env::Duration timeout = config_.etcd.limits.request_timeout;
   frontend::CallTable& calls = running_->CallsOn(*host_);
-  status_ = admin::StatusService::Make(*host_, *running_, *port_, env::ParentOf(dir_->store_dir()),
-                                       config_);
-  stores_ = admin::StoresService::Make(
+  status_ = status::StatusService::Make(*host_, *running_, *port_, env::ParentOf(dir_->store_dir()),
+                                        config_);
+  stores_ = stores::StoresService::Make(
       *host_, front_end, calls, *status_,
       {member::GroupsFolder(dir_->store_dir()), host_->options().files, timeout});
-  backups_ = admin::BackupService::Make(*host_, calls,
-                                        {timeout, [this] { status_->OnClusterBackupSent(); }});
+  backups_ = backup::BackupService::Make(*host_, calls,
+                                         {timeout, [this] { status_->OnClusterBackupSent(); }});
   port_->Serve(running_->JoinCalls());
 }
 
@@ -484,7 +485,7 @@ void ServerImpl::OnStopped() {
 Result<std::unique_ptr<Server>> Server::Start(env::Env env, env::Network& clients,
                                               const http::ConnectionLoops& loops,
                                               config::Config config, logging::LogNames& names,
-                                              admin::HostMonitor& host_monitor,
+                                              status::HostMonitor& host_monitor,
                                               env::Task free_ports, env::Task restart,
                                               env::Task removed, env::Task ready) {
   auto server = std::make_unique<ServerImpl>(

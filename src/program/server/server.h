@@ -5,13 +5,13 @@
 #include <memory>
 #include <vector>
 
+#include "src/config/config.h"
 #include "src/env/env.h"
 #include "src/net/http/loops/loop_server.h"
-#include "src/program/config/config.h"
-#include "src/program/logging/log_names.h"
+#include "src/operations/logs/log_names.h"
 #include "src/services/etcd/api/health/probes.h"
 
-namespace cairn::admin {
+namespace cairn::status {
 class HostMonitor;
 }
 
@@ -37,7 +37,7 @@ class Server {
   static Result<std::unique_ptr<Server>> Start(env::Env env, env::Network& clients,
                                                const http::ConnectionLoops& loops,
                                                config::Config config, logging::LogNames& names,
-                                               admin::HostMonitor& host_monitor,
+                                               status::HostMonitor& host_monitor,
                                                env::Task free_ports, env::Task restart,
                                                env::Task removed, env::Task ready);
   virtual ~Server() = default;

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "src/program/config/data_dir.h"
+#include "src/config/data_dir.h"
 
 namespace cairn::witness {
 

@@ -9,7 +9,7 @@
 #include "src/cluster/witness/witness.h"
 #include "src/env/timer.h"
 #include "src/net/transport/notice.h"
-#include "src/program/admin/host_monitor.h"
+#include "src/operations/status/host_monitor.h"
 #include "src/program/witness/directory.h"
 #include "src/services/etcd/api/health/endpoints.h"
 #include "src/services/etcd/api/health/metrics.h"
@@ -43,7 +43,7 @@ Options ToOptions(const config::Config& config, const Directory& directory) {
 class Process final : public server::Server {
  public:
   Process(env::Env env, config::Config config, Directory directory,
-          const admin::HostMonitor& host_monitor, env::Task restart, env::Task removed,
+          const status::HostMonitor& host_monitor, env::Task restart, env::Task removed,
           env::Task ready)
       : env_(env),
         config_(std::move(config)),
@@ -144,7 +144,7 @@ class Process final : public server::Server {
   const env::Env env_;
   const config::Config config_;
   Directory directory_;
-  const admin::HostMonitor& host_monitor_;
+  const status::HostMonitor& host_monitor_;
   env::Task restart_, removed_;
   env::Task ready_;  // null once it has run
   const env::Time began_;
@@ -169,7 +169,7 @@ Result<bool> MustJoin(env::FileSystem& files, const config::Config& config) {
 
 Result<std::unique_ptr<server::Server>> StartProcess(
     env::Env env, env::Network& clients, const http::ConnectionLoops&, config::Config config,
-    logging::LogNames& names, admin::HostMonitor& host_monitor, env::Task free_ports,
+    logging::LogNames& names, status::HostMonitor& host_monitor, env::Task free_ports,
     env::Task restart, env::Task removed, env::Task ready) {
   auto directory = Directory::Open(env.files, config);
   if (!directory.ok()) return directory.status();

@@ -15,7 +15,7 @@ Result<bool> MustJoin(env::FileSystem& files, const config::Config& config);
 // Like server::Server::Start. `ready` runs once the witness may vote and hears a leader.
 Result<std::unique_ptr<server::Server>> StartProcess(
     env::Env env, env::Network& clients, const http::ConnectionLoops& loops, config::Config config,
-    logging::LogNames& names, admin::HostMonitor& host_monitor, env::Task free_ports,
+    logging::LogNames& names, status::HostMonitor& host_monitor, env::Task free_ports,
     env::Task restart, env::Task removed, env::Task ready);
 
 }  // namespace cairn::witness

@@ -1,6 +1,6 @@
 # A change of the page compiles only this small file again.
-file(GLOB page CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg
-  ${PROJECT_SOURCE_DIR}/src/services/*/page/*.html ${PROJECT_SOURCE_DIR}/src/services/*/page/*.js)
+file(GLOB page CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/services/*/page/* ${PROJECT_SOURCE_DIR}/src/operations/*/page/*
+  ${PROJECT_SOURCE_DIR}/src/operations/users/*/page/*)
 file(GLOB_RECURSE manual CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/*.md)
 list(APPEND page ${manual})
 set(embedded ${PROJECT_BINARY_DIR}/generated/page_files.cc)

@@ -1,4 +1,4 @@
-// The files in the folders `page` of the console and of the services. Their names must differ. The
+// The files in the folders `page` of the console, the services and the operations. Their names must differ. The
 // build puts them into the program (embed.cmake), and the manual too, by paths like docs/README.md.
 #pragma once
 

@@ -1,3 +1,3 @@
-foreach(folder bolt state backup restore api config json migration wiring)
+foreach(folder bolt state backup restore api config json wiring)
   add_subdirectory(${folder})
 endforeach()

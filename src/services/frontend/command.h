@@ -16,10 +16,15 @@
 #include "src/base/status.h"
 #include "src/services/frontend/call.h"
 
+namespace cairn::config {
+class FlagTable;
+}
+
 namespace cairn::frontend {
 
 struct Invocation;
 struct NewMember;    // new_member.h
+struct Service;      // service.h
 class SavedCluster;  // saved_cluster.h
 
 // Users write it with one dash or two. Its value follows '=', or is the next word.
@@ -105,6 +110,9 @@ struct Invocation {
   std::vector<std::string> operands = {};         // without the verb
   std::vector<Given> flags = {};                  // in the order given
   std::vector<std::string> program = {};          // after "--"
+  // The services of this program, and the flags of `cairn server` with all of them.
+  std::span<const Service> (*services)() = nullptr;
+  const config::FlagTable* member_flags = nullptr;
   // Checks flags of `cairn server`, such as "--name=m1", as a first start does. InvalidArgument has
   // one line that says what to do.
   std::function<Result<NewMember>(std::span<const std::string> words)> read_member = {};

@@ -80,6 +80,8 @@ struct ObjectStore {
   std::shared_ptr<objects::Node> node;
   Budget budget;  // its users share it
   env::Duration trash_time{0};
+  bool has_disks = false;
+  std::string master_key_file;  // empty: none
   // Not Ok: `cairn objects resume` could free bytes that a service needs. Each is called on the loop
   // of the store `files`, and answers there by about the deadline.
   std::vector<std::function<void(env::Time deadline, std::function<void(Status)> done)>>

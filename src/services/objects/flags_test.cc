@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "src/config/config.h"
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
-#include "src/program/config/config.h"
 
 namespace cairn::config::objects_flags_test {
 namespace {

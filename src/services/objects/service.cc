@@ -7,14 +7,16 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/invalid.h"
 #include "src/base/memory_pool.h"
+#include "src/base/quoted.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/words.h"
+#include "src/objects/cipher/keys.h"
+#include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/frontend/config/flag_reader.h"
 #include "src/services/objects/flags.h"
-#include "src/services/objects/master_key.h"
-#include "src/services/objects/operator_calls.h"
 #include "src/services/objects/report.h"
 
 namespace cairn::objects {
@@ -69,10 +71,7 @@ class RunningObjects final : public frontend::Running {
   RunningObjects(const frontend::Process& process, const ObjectsConfig& store)
       : node_(*process.objects.node),
         has_disks_(!store.disks.empty()),
-        zone_(monitor::Printable(store.zone)),
-        calls_(node_, process.calls, process.objects.resume_checks) {
-    AddKeyRotation(node_, store.master_key_file, has_disks_, process.calls);
-  }
+        zone_(monitor::Printable(store.zone)) {}
 
   void OnSettings(const config::FlagValues& values) override {
     std::vector<std::string> no_warnings;
@@ -96,8 +95,21 @@ class RunningObjects final : public frontend::Running {
   Node& node_;
   const bool has_disks_;
   const std::string zone_;
-  OperatorCalls calls_;
 };
+
+Status CheckMasterKeyFile(const frontend::Process& process, const NodeOptions& node) {
+  const std::string& file = node.session.master_key_file;
+  if (file.empty()) return OkStatus();
+  std::vector<std::string> folders = node.disks;
+  folders.push_back(process.config.data_dir);
+  for (const std::string& folder : folders) {
+    if (!process.config.real_path(file).starts_with(process.config.real_path(folder) + "/"))
+      continue;
+    return Invalid("--master-key-file is in " + Quoted(folder) +
+                   ", so it would be stolen or lost with the data; move it elsewhere");
+  }
+  return ReadMasterKeys(process.env.files, file).status();
+}
 
 Result<std::unique_ptr<frontend::Running>> StartObjects(const ObjectsConfig& store, size_t cores,
                                                         bool has_gateway,

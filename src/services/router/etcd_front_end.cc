@@ -5,7 +5,7 @@
 
 #include "src/services/frontend/call_audit.h"
 #include "src/services/router/store_metrics.h"
-#include "src/services/users/user_copies.h"
+#include "src/services/router/user_copies.h"
 
 namespace cairn::router {
 namespace {

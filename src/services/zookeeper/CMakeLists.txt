@@ -4,5 +4,5 @@ endforeach()
 
 # No simulator runs this code.
 if(CAIRN_SANITIZE AND PROJECT_IS_TOP_LEVEL)
-  cairn_optimize_little(cairn_zookeeper_admin cairn_zookeeper_backup cairn_zookeeper_import cairn_zookeeper_service)
+  cairn_optimize_little(cairn_zookeeper_admin cairn_zookeeper_backup cairn_zookeeper_filling cairn_zookeeper_service)
 endif()

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/program/config/config.h"
+#include "src/config/config.h"
 #include "src/services/etcd/config/etcd_flags.h"
 
 namespace cairn::config {

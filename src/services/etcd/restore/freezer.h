@@ -1,4 +1,4 @@
-// The alarms with which `cairn migrate` freezes an etcd (src/services/etcd/migration/freeze.h).
+// The alarms with which `cairn migrate` freezes an etcd (src/operations/imports/etcd/freeze.h).
 #pragma once
 
 #include <vector>

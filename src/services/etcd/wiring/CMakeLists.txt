@@ -9,4 +9,4 @@ cairn_library(etcd_wiring
 # The service, as the process sees it.
 cairn_library(etcd_service
   SOURCES console_calls.cc service.cc
-  DEPS cairn_etcd_config cairn_etcd_migration cairn_etcd_wiring cairn_monitor cairn_service cairn_console)
+  DEPS cairn_etcd_config cairn_grpc_client cairn_etcd_wiring cairn_monitor cairn_service cairn_console)

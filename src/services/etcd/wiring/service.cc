@@ -1,15 +1,12 @@
 #include "src/services/etcd/wiring/service.h"
 
 #include "src/cluster/member/member_options.h"
-#include "src/services/etcd/migration/command.h"
 #include "src/services/etcd/wiring/store_kind.h"
 #include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::etcd {
 
-frontend::Service AsService() {
-  return {.flags = config::EtcdFlags(), .commands = {migration::MigrateCommand()}};
-}
+frontend::Service AsService() { return {.flags = config::EtcdFlags()}; }
 
 frontend::Setup SetupOf(const config::EtcdConfig& settings) {
   return {.weight = 1,

@@ -1,4 +1,4 @@
-// The calls that any user of the cluster may make about itself. src/services/account serves them.
+// The calls that any user of the cluster may make about itself. src/operations/users/account serves them.
 #pragma once
 
 #include <string>

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "src/program/config/config.h"
+#include "src/config/config.h"
 
 namespace cairn::config::s3_flags_test {
 namespace {

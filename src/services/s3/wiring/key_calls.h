@@ -1,4 +1,4 @@
-// The calls for access keys that any user of a closed cluster may make. src/services/account serves
+// The calls for access keys that any user of a closed cluster may make. src/operations/users/account serves
 // them. Operators change the keys of others with calls::kWrite.
 #pragma once
 

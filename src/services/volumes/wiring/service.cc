@@ -9,7 +9,6 @@
 #include "src/services/router/etcd_front_end.h"
 #include "src/services/volumes/wiring/console_calls.h"
 #include "src/services/volumes/wiring/store_kind.h"
-#include "src/services/volumes/wiring/volume_command.h"
 
 namespace cairn::volumes {
 namespace {
@@ -99,8 +98,7 @@ class RunningVolumes final : public frontend::Running {
 
 // Its clients count as etcd's.
 frontend::Service AsService() {
-  return {.commands = {VolumeCommand()},
-          .configure = frontend::WithoutFlags(
+  return {.configure = frontend::WithoutFlags(
               {.largest_request = kMaxPartBytes,
                .add_store_kinds = [](auto& options) { AddStoreKind(options); },
                .start = frontend::Start<RunningVolumes>})};

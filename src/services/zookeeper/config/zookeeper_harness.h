@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "src/base/text.h"
-#include "src/program/config/config.h"
+#include "src/config/config.h"
 #include "src/services/zookeeper/config/zoo_cfg.h"
 
 namespace cairn::config {

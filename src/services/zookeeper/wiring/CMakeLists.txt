@@ -5,8 +5,8 @@ cairn_library(zookeeper_wiring
 
 # The service, as the process sees it.
 cairn_library(zookeeper_service
-  SOURCES import_command.cc service.cc
+  SOURCES service.cc
     console_calls.cc
-  DEPS cairn_zookeeper_admin cairn_zookeeper_config cairn_zookeeper_import cairn_zookeeper_wiring cairn_env_posix
+  DEPS cairn_zookeeper_admin cairn_zookeeper_config cairn_zookeeper_wiring cairn_env_posix
     cairn_client cairn_monitor cairn_service
     cairn_console)

@@ -18,7 +18,6 @@
 #include "src/services/zookeeper/machine/machine.h"
 #include "src/services/zookeeper/wiring/console_calls.h"
 #include "src/services/zookeeper/wiring/hosted_front_end.h"
-#include "src/services/zookeeper/wiring/import_command.h"
 
 namespace cairn::zookeeper {
 namespace {
@@ -171,10 +170,8 @@ Result<frontend::Setup> Configure(const config::FlagValues& values, config::Text
 }  // namespace
 
 frontend::Service AsService() {
-  return {.flags = config::ZooKeeperFlags(),
-          .commands = {ImportCommand()},
-          .add_files = config::AddZooCfg,
-          .configure = Configure};
+  return {
+      .flags = config::ZooKeeperFlags(), .add_files = config::AddZooCfg, .configure = Configure};
 }
 
 }  // namespace cairn::zookeeper

@@ -1,0 +1,91 @@
+#include "src/operations/declare/apply_command.h"
+
+#include <string>
+
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/pipe.h"
+#include "src/operations/common/cluster_client.h"
+#include "src/operations/declare/apply.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+#include "src/services/frontend/config/values.h"
+
+namespace cairn::declare {
+namespace {
+
+Result<std::string> ReadDeclaredFile(const std::string& path) {
+  constexpr size_t kMostBytes = 1 << 20;
+  const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
+  if (!pipe.ok()) return pipe.status();
+  std::string text(kMostBytes + 1, '\0');
+  const Result<size_t> size = (*pipe)->Read(text);
+  if (!size.ok()) return size.status();
+  if (*size > kMostBytes) return Invalid(Quoted(path) + " has more than 1 MiB; split it");
+  return text.substr(0, *size);
+}
+
+Result<int> RunApply(const frontend::Invocation& call) {
+  Declaration all;
+  if (Status s = ReadDeclaration(call.operands[0], SourcesOf(call), &all); !s.ok()) return s;
+  return ApplyDeclaration(all, call, [] { return false; });
+}
+
+}  // namespace
+
+Sources SourcesOf(const frontend::Invocation& call) {
+  return {ReadDeclaredFile, [&call](const std::string& name) { return call.Variable(name); }};
+}
+
+Result<int> ApplyDeclaration(const Declaration& all, frontend::Invocation call,
+                             const std::function<bool()>& gives_up) {
+  constexpr env::Duration kBetweenNotes = env::seconds(10);
+  const env::Duration timeout = config::ParseDuration(call.Get("wait")).value_or(env::Duration(-1));
+  if (timeout < env::Duration(0)) return Invalid("--wait needs a time such as 30s or 10m");
+  if (all.root && !call.Has("user") && call.Variable("ETCDCTL_USER").empty()) {
+    call.flags.push_back({"password", all.root->password.value_or("")});
+    call.flags.push_back({"user", std::string(auth::kRoot)});
+  }
+  const auto cluster = operations::ClusterClient::Make(call);
+  if (!cluster.ok()) return cluster.status();
+  env::posix::RealEnv real;
+  env::posix::Loop& loop = real.loop();
+  const env::Time began = loop.NowExact();
+  env::Time noted = began;
+  const auto wait = [&](const Status& why) {
+    const env::Time now = loop.NowExact();
+    if (now - began >= timeout || gives_up()) return false;
+    if (now - noted >= kBetweenNotes) {
+      frontend::Complain("still waiting: " + monitor::Printable(why.message()), 0);
+      noted = now;
+    }
+    // Processes that have got in each other's way must not meet again.
+    const env::Time until =
+        now + env::milliseconds(20 + static_cast<int>(loop.random().Next() % 200));
+    while (loop.NowExact() < until) loop.RunTurn(env::milliseconds(20));
+    return true;
+  };
+  const client::Options& login = (*cluster)->options();
+  const Status applied =
+      Apply(all, **cluster, {call.On("dry-run"), wait, {login.user, login.password}});
+  return applied.ok() ? 0 : client::Failed(applied);
+}
+
+frontend::Command ApplyCommand() {
+  return {
+      "apply",
+      frontend::Task::kCluster,
+      "create the buckets, users, keys, stores and settings that a file declares",
+      R"(FILE is YAML or JSON, and - is stdin. This creates what is missing, changes what differs, and
+prints each change. What the file does not name stays. But a declared key, webhook, policy or list of
+rules is replaced whole, so a key loses limits that are left out. It may be repeated, also by several
+processes at once. With authentication on, it needs the role root. See docs/operating/apply.md.)",
+      {{"", "FILE", "", RunApply}},
+      {{"",
+        {{"dry-run", "", "print the changes, and make none"},
+         {"wait", "TIME", "how long to wait for a cluster that is not ready", "1m"}}},
+       client::ConnectionFlags()},
+      "echo 'buckets: [photos, logs]' | cairn apply -",
+      "0 if it is done. 1 if not; the message says why. 2 if the file or a flag is wrong."};
+}
+
+}  // namespace cairn::declare

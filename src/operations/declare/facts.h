@@ -1,0 +1,61 @@
+// Facts: what a cluster has, as far as a Declaration asks about it.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "proto/cairn/stores.pb.h"
+#include "src/operations/declare/declaration.h"
+
+namespace cairn::frontend {
+class RootClient;
+}
+
+namespace cairn::declare {
+
+struct UserFacts {
+  bool closed = false;
+  bool checks_passwords = false;
+  // These have all names, but the lists only of those that are declared.
+  std::map<std::string, std::vector<std::string>> roles_of_user;
+  std::map<std::string, std::vector<auth::Permission>> permissions_of_role;
+  std::set<std::string> same_password;  // users who can log in with the declared one
+  std::set<std::string> passwordless;   // read only if a password must be set
+};
+
+// The member knows the rules of settings, so it is asked what would change.
+struct SettingFacts {
+  std::string refusal;
+  std::vector<std::string> differing;
+};
+
+struct BucketFacts {
+  catalogpb::Bucket bucket;  // without an id if it is missing
+  std::string policy;
+  std::map<catalogpb::Setting::Kind, catalogpb::Setting> settings;
+};
+
+struct ObjectFacts {
+  std::set<std::string> bucket_names, webhook_names;
+  bool has_objects = false;
+  std::map<std::string, BucketFacts> buckets;  // the declared ones
+  std::set<std::string> same_webhooks;
+  std::vector<catalogpb::AccessKey> keys;  // without their secrets
+  std::set<std::string> working_keys;      // by name: the declared id and secret are valid
+  bool default_key_works = false;
+};
+
+struct Facts {
+  UserFacts users;
+  SettingFacts settings;
+  cairnpb::StoreList stores;
+  ObjectFacts objects;
+};
+
+// These change nothing.
+Result<Facts> ReadFacts(const Declaration& all, frontend::RootClient& cluster);
+Result<cairnpb::StoreList> ListStores(frontend::RootClient& cluster);
+
+}  // namespace cairn::declare

@@ -1,0 +1,83 @@
+// Plans stores, volumes and file systems.
+#include <algorithm>
+#include <array>
+
+#include "proto/cairn/stores.pb.h"
+#include "src/cluster/placement/limits.h"
+#include "src/cluster/placement/store_map.h"
+#include "src/operations/declare/plan.h"
+
+namespace cairn::declare {
+namespace {
+
+struct StoreKind {
+  std::string_view in_map;
+  const char* noun;
+};
+// By Store::Kind.
+constexpr auto kStoreKinds = std::to_array<StoreKind>({{placement::kEtcdKind, "store"},
+                                                       {placement::kVolumeKind, "volume"},
+                                                       {"file_system", "file system"}});
+
+const cairnpb::Store* FindStore(const cairnpb::StoreList& list, const std::string& name) {
+  const auto found = std::ranges::find(list.stores(), name, &cairnpb::Store::name);
+  return found != list.stores().end() ? &*found : nullptr;
+}
+
+size_t CountNamedStores(const cairnpb::StoreList& list) {
+  size_t count = 0;
+  for (const cairnpb::Store& store : list.stores()) {
+    if (store.name() != placement::kDefaultStore)
+      count += 1 + static_cast<size_t>(store.shards_size());
+  }
+  return count;
+}
+
+bool HasQuota(const cairnpb::Store& present, const Store& wanted) {
+  return !wanted.quota || *wanted.quota == present.quota_bytes();
+}
+
+Status CheckKind(const cairnpb::Store& present, const Store& wanted, const StoreKind& kind) {
+  const bool sharded = present.kind() == placement::kShardedKind;
+  if ((sharded ? placement::kEtcdKind : present.kind()) != kind.in_map)
+    return Conflict(wanted,
+                    wanted.name + " exists, but is no " + kind.noun + "; choose another name");
+  if (wanted.sharded.value_or(sharded) == sharded) return OkStatus();
+  return Conflict(wanted, sharded ? "the store is sharded, which cannot be undone"
+                                  : "the store exists without shards; see `cairn store shard`");
+}
+
+}  // namespace
+
+bool Serves(const cairnpb::StoreList& list, const Store& store) {
+  const cairnpb::Store* present = FindStore(list, store.name);
+  return present != nullptr && present->has_leader() && HasQuota(*present, store);
+}
+
+Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* plan) {
+  std::vector<const Store*> awaited;
+  size_t count = CountNamedStores(list);
+  for (const Store& store : all.stores) {
+    const StoreKind& kind = kStoreKinds.at(static_cast<size_t>(store.kind));
+    const cairnpb::Store* present = FindStore(list, store.name);
+    const bool creates = present == nullptr;
+    if (creates) count += store.sharded == true ? 2U : 1U;
+    if (Status s = creates ? CheckLimit(store, count, placement::kMaxStores, "stores and shards")
+                           : CheckKind(*present, store, kind);
+        !s.ok())
+      return s;
+    if (!creates && HasQuota(*present, store)) continue;
+    const std::string what = "the " + std::string(kind.noun) + " " + store.name,
+                      quota = QuotaText(store.quota.value_or(0));
+    plan->Add(store,
+              creates ? "create " + what + (store.quota ? " with the quota " + quota : "")
+                      : "set the quota of " + what + " to " + quota,
+              ChangeStore{store, creates});
+    // A store whose members are all down tells no quota. It must not keep this pod from being ready.
+    if (creates || present->has_leader()) awaited.push_back(&store);
+  }
+  for (const Store* store : awaited) plan->Add(*store, "", AwaitStore{*store});
+  return OkStatus();
+}
+
+}  // namespace cairn::declare

@@ -1,0 +1,3 @@
+foreach(folder etcd s3 zookeeper)
+  add_subdirectory(${folder})
+endforeach()

@@ -1,0 +1,62 @@
+// What sites tell each other through their repository (docs/reference/formats/backup.md#sites).
+// They have no other connection. Most of these files are written once, and the first writer wins.
+//
+// All calls block.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "src/cluster/apply/site.h"
+#include "src/operations/backups/repository/repository.h"
+
+namespace cairn::standby {
+
+// A site has stopped its writes behind this fence, and has then made this backup.
+struct HandOver {
+  NodeId fence;
+  apply::SiteBackup backup;
+};
+void Fields(auto& io, Is<HandOver> auto& v) { io(v.fence, v.backup); }
+
+enum class Verdict : uint8_t { kTaken = 1, kCancelled = 2 };
+
+// It exists once another site has taken over from this one.
+std::string SuccessorFile(uint64_t site);
+
+// Sites are named by their identities.
+class SiteMarks {
+ public:
+  explicit SiteMarks(const backup::Repository& repository) : repository_(repository) {}
+
+  // 0: nobody has taken over from it.
+  Result<uint64_t> SuccessorOf(uint64_t site) const;
+  // Returns the site's successor, which is another one if that was faster.
+  Result<uint64_t> TakeOver(uint64_t site, uint64_t successor) const;
+
+  Result<std::optional<HandOver>> LastHandOver(uint64_t site) const;
+  Status Announce(uint64_t site, const HandOver& hand_over) const;
+  // A standby may take a hand-over at the moment when its site takes it back. Returns who was first.
+  Result<Verdict> Decide(uint64_t site, NodeId fence, Verdict wanted) const;
+
+  // The identity under which the members of this standby must go on. 0: none yet.
+  Result<uint64_t> SwitchOf(uint64_t standby) const;
+  Status Switch(uint64_t standby, uint64_t identity) const;
+
+  // A pin for each reader of a standby. `reader` is a member, or nobody for the store `files`.
+  Status Pin(uint64_t standby, NodeId reader, const backup::Manifest& manifest) const;
+  // Ends its other pins. Without `kept`, it ends all.
+  Status Unpin(uint64_t standby, NodeId reader, backup::BackupId kept = {}) const;
+
+ private:
+  template <class T>
+  Result<std::optional<T>> Read(const std::string& name) const;
+  Result<uint64_t> ReadNumber(const std::string& name) const;
+  Result<uint64_t> WriteOnce(const std::string& name, uint64_t number) const;
+  std::string Sealed(const std::string& name, const std::string& plain) const;
+
+  const backup::Repository& repository_;
+};
+
+}  // namespace cairn::standby

@@ -1,0 +1,115 @@
+#include "src/operations/sites/site_member.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "src/cluster/placement/map_records.h"
+#include "src/cluster/trust/record.h"
+#include "src/objects/ledger/key_table.h"
+#include "src/objects/ledger/ledger.h"
+#include "src/objects/node/store_kind.h"
+#include "src/operations/backups/wiring/await_loop.h"
+#include "src/replication/replica/conf_record.h"
+
+namespace cairn::standby {
+namespace {
+
+constexpr env::Duration kSiteTimeout = env::seconds(7);
+// It flushes first.
+constexpr env::Duration kCheckpointTimeout = env::seconds(60);
+
+SiteView ViewOf(member::Host& host) {
+  member::GroupMember& first = host.group();
+  const mvcc::Store& store = first.store();
+  SiteView view;
+  view.site = apply::ReadSite(store, host.identity());
+  view.self = host.self();
+  view.leads = first.replica().leader() == view.self;
+  view.term = first.replica().term();
+  view.format = first.versions().agreed().value;
+  view.conf = first.replica().status().conf;
+  for (const membership::Member& member : first.cluster().Members()) {
+    if (!member.is_witness && std::ranges::count(view.conf.voters, member.id) > 0)
+      view.members.push_back(member.id);
+  }
+  view.has_files = host.stores().Find(objects::kStoreName) != nullptr;
+  if (view.site.role == apply::SiteRole::kHandingOver) {
+    // Host::stores() may not show the last store yet that was made before the fence.
+    const placement::StoreMap map = placement::MapRecords(store).Read();
+    view.groups = {kFirstGroup};
+    for (const auto& [group, record] : map.all()) view.groups.push_back(group);
+  }
+  if (view.site.role != apply::SiteRole::kPromoting) return view;
+  view.settings = apply::ReadSettings(store);
+  store.VisitSystem("", [&](std::string_view name, std::string_view value) {
+    if (name.starts_with("member/") || name.starts_with("removed/") ||
+        name.starts_with("version/") || name == replica::kConfRecord || name == trust::kRecordName)
+      view.own_records.emplace(name, value);
+  });
+  return view;
+}
+
+}  // namespace
+
+template <class T>
+Result<T> SiteMember::Await(const backup::Cluster& cluster, std::function<void(Done<T>)> work) {
+  const auto if_open = [this, run = std::move(work)](auto done) {
+    if (host_.Find(kFirstGroup) != nullptr) run(std::move(done));  // or else the process ends
+  };
+  return backup::AwaitLoop<T>(executor_, lifetime_, if_open, [&cluster] { return cluster.stops(); })
+      .value_or(Status(StatusCode::kCancelled, "the member stops"));
+}
+
+member::StoreHandle SiteMember::Files() {
+  return member::StoreHandle::OfKind(host_, objects::kStoreName);
+}
+
+env::Time SiteMember::Deadline() const { return executor_.Now() + kSiteTimeout; }
+
+Result<SiteView> SiteMember::ReadSiteView(const backup::Cluster& cluster) {
+  return Await<SiteView>(cluster, [this](const Done<SiteView>& done) { done(ViewOf(host_)); });
+}
+
+Result<FilesView> SiteMember::ReadFilesView(const backup::Cluster& cluster) {
+  const auto reader = [](member::StoreCopy& files, const Done<FilesView>& back) {
+    const mvcc::Store& store = files.store();
+    back(FilesView{.fenced = files.alarms().IsRaised(alarm::Type::kFenced),
+                   .following = objects::follow::Read(store),
+                   .lacking = objects::ReadLedgerState(store).extents(0),
+                   .master_key = objects::ReadWrappedKeys(store).master(),
+                   .index = store.applied().index.value});
+  };
+  return Await<FilesView>(cluster, [this, reader](Done<FilesView> done) {
+    Files().Post<FilesView>(Deadline(), reader, std::move(done));
+  });
+}
+
+Status SiteMember::Change(const backup::Cluster& cluster, const apply::SiteRecord& next) {
+  const auto propose = [this, entry = apply::SiteCommand(next)](Done<std::string> done) {
+    member::StoreHandle(host_, kFirstGroup).Propose(entry, Deadline(), std::move(done));
+  };
+  return Await<std::string>(cluster, propose).status();
+}
+
+Result<std::string> SiteMember::Propose(const backup::Cluster& cluster,
+                                        const objects::follow::Command& command) {
+  return Await<std::string>(
+      cluster, [this, entry = objects::follow::Encode(command)](Done<std::string> done) {
+        Files().Propose(entry, Deadline(), std::move(done));
+      });
+}
+
+Status SiteMember::CopyFiles(const backup::Cluster& cluster, const std::string& folder) {
+  const auto copy = [folder](member::StoreCopy& files, const Done<bool>& back) {
+    files.store().Checkpoint(folder, "", [back](const Result<mvcc::Store::CheckpointInfo>& made) {
+      back(made.ok() ? Result<bool>(true) : made.status());
+    });
+  };
+  const auto post = [this, copy](Done<bool> done) {
+    Files().Post<bool>(executor_.Now() + kCheckpointTimeout, copy, std::move(done));
+  };
+  return Await<bool>(cluster, post).status();
+}
+
+}  // namespace cairn::standby

@@ -1,0 +1,81 @@
+// SiteMember: what the thread of a SiteJob sees of its member. All calls block, while the first
+// group's loop does the work.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "src/base/lifetime.h"
+#include "src/cluster/apply/settings_applier.h"
+#include "src/cluster/apply/site.h"
+#include "src/cluster/member/host.h"
+#include "src/cluster/member/store_handle.h"
+#include "src/objects/ledger/following.h"
+#include "src/operations/backups/transfer/cluster.h"
+
+namespace cairn::standby {
+
+// The first group, as far as this member has applied its log. So it may be old.
+struct SiteView {
+  apply::SiteRecord site;
+  NodeId self;
+  bool leads = false;
+  Term term;
+  uint32_t format = 0;
+  raft::ConfState conf;
+  std::vector<NodeId> members;  // that vote and hold data
+  bool has_files = false;
+  // These are filled in only where the role needs them.
+  std::vector<GroupId> groups;
+  apply::SettingsRecord settings;
+  std::map<std::string, std::string> own_records;  // of members, versions and trust
+};
+
+// This member's copy of the store `files`.
+struct FilesView {
+  bool fenced = false;
+  std::optional<objects::follow::Record> following;
+  uint64_t lacking = 0;  // extents without a good copy
+  uint64_t master_key = 0;
+  uint64_t index = 0;
+};
+
+class SiteMember {
+ public:
+  // `host` outlives it. `restart` runs on that loop.
+  SiteMember(member::Host& host, std::function<void()> restart)
+      : host_(host), executor_(host.executor()), restart_(std::move(restart)) {}
+
+  // The calls end soon after `cluster` stops, with Cancelled.
+  Result<SiteView> ReadSiteView(const backup::Cluster& cluster);
+  Result<FilesView> ReadFilesView(const backup::Cluster& cluster);
+  // Aborted: the record has changed since it was read.
+  Status Change(const backup::Cluster& cluster, const apply::SiteRecord& next);
+  Result<std::string> Propose(const backup::Cluster& cluster,
+                              const objects::follow::Command& command);
+  // As mvcc::Store::Checkpoint, of `files`.
+  Status CopyFiles(const backup::Cluster& cluster, const std::string& folder);
+  void Restart() {
+    executor_.Post(lifetime_.Guard([this] { restart_(); }));
+  }
+
+ private:
+  template <class T>
+  using Done = member::StoreHandle::Done<T>;
+
+  template <class T>
+  Result<T> Await(const backup::Cluster& cluster, std::function<void(Done<T>)> work);
+  member::StoreHandle Files();
+  env::Time Deadline() const;
+
+  member::Host& host_;
+  env::Executor& executor_;
+  const std::function<void()> restart_;
+  Lifetime lifetime_;
+};
+
+}  // namespace cairn::standby

@@ -1,0 +1,237 @@
+#include "src/operations/sites/standby_command.h"
+
+#include <charconv>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/posix/real_env.h"
+#include "src/operations/backups/repository/repository.h"
+#include "src/operations/settings/calls.h"
+#include "src/operations/sites/calls.h"
+#include "src/services/frontend/client/options.h"
+#include "src/services/frontend/client/output.h"
+
+namespace cairn::standby {
+namespace {
+
+using apply::SiteRole;
+
+constexpr env::Duration kSitePollInterval = env::milliseconds(200);
+// Members restart during a promotion, and a failure may pass. The work goes on without the command.
+constexpr env::Duration kSiteFailureTimeout = env::seconds(15), kSiteSilence = env::seconds(60);
+
+std::string BackupOfSite(const apply::SiteBackup& backup, int64_t now_seconds) {
+  backup::Manifest manifest;
+  manifest.unix_seconds = backup.unix_seconds;
+  return "the backup " + std::to_string(backup.number) + ", which began at " + TimeOf(manifest) +
+         " UTC, " + monitor::Ago(backup.unix_seconds * 1000, now_seconds * 1000);
+}
+
+class SiteClient {
+ public:
+  explicit SiteClient(frontend::RootClient& cluster) : cluster_(cluster) {}
+
+  Result<SiteState> Get() { return UnlessRefused(cluster_.Ask(kGetSiteCall)); }
+  Result<SiteState> Order(const SiteOrder& order) {
+    return UnlessRefused(cluster_.Ask(kOrderSiteCall, order));
+  }
+
+  // Gives the order, and waits until the members have done it.
+  Result<SiteState> Await(const SiteOrder& order, bool (*is_done)(const apply::SiteRecord&)) {
+    Result<SiteState> state = Order(order);
+    if (!state.ok()) return state;
+    SiteState last = *state;
+    for (env::Time heard = Now(), well = heard; !state.ok() || !is_done(state->site); Pause()) {
+      if (state.ok()) {
+        last = *state;
+        heard = Now();
+      }
+      if (!state.ok() || state->failure.empty()) well = Now();
+      const bool locked_out = state.status().code() == StatusCode::kPermissionDenied ||
+                              state.status().code() == StatusCode::kUnauthenticated;
+      // Behind the fence, only the switch changes the users.
+      if (locked_out && last.site.role == SiteRole::kPromoting && last.site.backup.number != 0) {
+        frontend::Say("The users are those of the backup now, so log in as its root.");
+        last.site.role = SiteRole::kActive;
+        return last;
+      }
+      if (locked_out || Now() - heard > kSiteSilence)
+        return Status(state.status().code(), state.status().message() + "; see `cairn status`");
+      if (Now() - well > kSiteFailureTimeout) {
+        return Status(
+            StatusCode::kUnavailable,
+            monitor::Printable(state->failure) + ". The members go on trying; see `cairn status`");
+      }
+      state = Get();
+    }
+    return state;
+  }
+
+  // InvalidArgument: the members refuse them.
+  Status Set(const frontend::SettingsChange& change) {
+    if (change.values.empty()) return OkStatus();
+    const auto answer = cluster_.Ask(frontend::kChangeSettingsCall, change);
+    if (!answer.ok() || answer->refusal.empty()) return answer.status();
+    return Invalid(monitor::Printable(answer->refusal));
+  }
+
+ private:
+  static Result<SiteState> UnlessRefused(Result<SiteState> state) {
+    if (!state.ok() || state->refusal.empty()) return state;
+    return Status(StatusCode::kFailedPrecondition, monitor::Printable(state->refusal));
+  }
+
+  static env::Time Now() { return env::posix::Loop().Now(); }
+  static void Pause() {
+    env::posix::Loop loop;
+    loop.Schedule(loop.Now() + kSitePollInterval, [&loop] { loop.Stop(); });
+    loop.Run();
+  }
+
+  frontend::RootClient& cluster_;
+};
+
+Result<uint64_t> ReadSourceIdentity(const std::string& text) {
+  uint64_t identity = 0;
+  const char* const end = text.data() + text.size();
+  if (text.empty() || (std::from_chars(text.data(), end, identity, 16).ptr == end && identity != 0))
+    return identity;
+  return Invalid("--from takes a cluster's identity, as `cairn repository ls` shows it");
+}
+
+client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
+  const Result<uint64_t> source = ReadSourceIdentity(call.Get("from"));
+  if (!source.ok()) return source.status();
+  frontend::SettingsChange settings{.values = {}, .dry_run = true};
+  for (const std::string flag : {"repository", "encryption-key-file", "credentials-file"}) {
+    if (call.Has(flag)) settings.values["backup-" + flag] = call.Get(flag);
+  }
+  const Result<SiteState> before = site.Get();
+  if (!before.ok()) return before.status();
+  if (before->repository.empty() && !call.Has("repository"))
+    return Invalid("give the followed site's --repository");
+  if (Status s = site.Set(settings); !s.ok()) return s;
+  // After a hand-over, the other site has all of this one's data.
+  if (before->site.role == SiteRole::kActive || before->site.role == SiteRole::kSuperseded) {
+    const Status sure = client::ConfirmAlways(
+        call, "Give up all data and users of this cluster, and follow another site?");
+    if (!sure.ok()) return sure;
+  }
+  // The role comes first, or the schedule would save this cluster into the repository.
+  const SiteOrder order{.kind = SiteOrder::Kind::kFollow, .wanted_source = *source};
+  if (Status s = site.Order(order).status(); !s.ok()) return s;
+  settings.dry_run = false;
+  if (Status s = site.Set(settings); !s.ok()) return s;
+  const auto state = site.Await(order, [](const auto& record) { return record.source != 0; });
+  if (!state.ok()) return state.status();
+  return "This cluster is a standby of the site that saves into " +
+         monitor::Printable(state->repository) + ".\n`cairn status` shows its lag.\n";
+}
+
+client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) {
+  const auto has_ended = [](const apply::SiteRecord& record) {
+    return record.role != SiteRole::kPromoting;
+  };
+  SiteOrder order{.kind = SiteOrder::Kind::kPromote,
+                  .only_planned = !call.On("yes") && !call.Has("backup")};
+  Result<SiteState> state = order.only_planned ? site.Await(order, has_ended) : site.Get();
+  if (!state.ok()) return state.status();
+  if (!order.only_planned || state->site.role == SiteRole::kStandby) {
+    if (!call.On("yes") && state->site.follows()) {
+      frontend::Say(order.only_planned ? "The other site has not handed over, so its last writes "
+                                         "would be lost."
+                                       : "All writes after that backup would be lost.");
+      if (state->applied.number != 0)
+        frontend::Say("This cluster has " + BackupOfSite(state->applied, state->now_seconds) + ".");
+    }
+    if (state->site.follows()) {
+      frontend::Say(
+          "If the other site is only cut off, STOP IT: it takes writes until it reaches "
+          "the repository.");
+    }
+    if (Status s = client::ConfirmAlways(call, "Take over from the other site?"); !s.ok()) return s;
+    order.only_planned = false;
+    order.wanted_backup = call.Get("backup");
+    state = site.Await(order, has_ended);
+    if (!state.ok()) return state.status();
+  }
+  std::string told =
+      "This cluster serves, from " + BackupOfSite(state->site.backup, state->now_seconds) + ".\n";
+  told += state->site.planned
+              ? "The other site had handed over, so no write is lost.\n"
+              : "Writes that the other site has acknowledged since then may be LOST.\n";
+  if (!state->witness.empty())
+    told += "Start the witness " + state->witness + " again, with an empty directory.\n";
+  return told +
+         "Point the clients at this cluster, and mount the file systems again.\n"
+         "`cairn standby follow` on the other site makes that the standby.\n";
+}
+
+client::Printed HandOverSite(SiteClient& site, const frontend::Invocation& call) {
+  if (Status s = client::ConfirmAlways(call, "Stop all writes of this cluster?"); !s.ok()) return s;
+  const auto state = site.Await({.kind = SiteOrder::Kind::kHandOver}, [](const auto& record) {
+    return record.role != SiteRole::kHandingOver;
+  });
+  if (!state.ok()) return state.status();
+  if (state->site.role != SiteRole::kHandedOver)
+    return Status(StatusCode::kAborted, "the hand-over has not ended; see `cairn status`");
+  return "This cluster takes no more writes. The backup " +
+         std::to_string(state->site.backup.number) +
+         " has all that it has acknowledged.\nRun `cairn standby promote` on the standby, or "
+         "`cairn standby resume` here to go on.\n";
+}
+
+client::Printed ResumeSite(SiteClient& site, const frontend::Invocation&) {
+  const auto state = site.Await({.kind = SiteOrder::Kind::kResume},
+                                [](const auto& record) { return !record.cancels; });
+  if (!state.ok()) return state.status();
+  if (state->site.role == SiteRole::kActive) return std::string("This cluster takes writes.\n");
+  return Status(StatusCode::kFailedPrecondition,
+                "a standby has taken the hand-over; follow it with `cairn standby follow`");
+}
+
+template <client::Printed (*kVerb)(SiteClient&, const frontend::Invocation&)>
+Result<int> RunSiteVerb(const frontend::Invocation& call) {
+  const auto cluster = call.connect();
+  if (!cluster.ok()) return client::Finish(cluster.status());
+  SiteClient site(**cluster);
+  return client::Finish(kVerb(site, call));
+}
+
+}  // namespace
+
+frontend::Command StandbyCommand() {
+  return {
+      "standby",
+      frontend::Task::kRecovery,
+      "keep a second site up to date from the backups, and switch to it",
+      R"(A standby applies each backup of another site as it arrives in their repository, and takes no
+writes. `cairn status` shows its lag. For a planned switch, which loses nothing, run `hand-over` on
+the site that serves, and then `promote` on the standby. After a disaster, run only `promote`.
+
+The members do the work, so they go on if the command is interrupted. With authentication on, this
+needs the role root. See docs/operating/standby.md.)",
+      {{"follow", "", "make this cluster a standby; its own data is given up",
+        RunSiteVerb<FollowSite>},
+       {"promote", "", "take the repository over, and serve its data", RunSiteVerb<PromoteSite>},
+       {"hand-over", "", "stop all writes, and make a last backup", RunSiteVerb<HandOverSite>},
+       {"resume", "", "take back a hand-over, or a `follow` that has found no site",
+        RunSiteVerb<ResumeSite>}},
+      {{"follow",
+        {{"repository", "PLACE", "the followed site's folder, or https://HOST/BUCKET/PREFIX"},
+         {"encryption-key-file", "FILE", "on each member: the repository's key"},
+         {"credentials-file", "FILE", "on each member: the variables AWS_... for the repository"},
+         {"from", "IDENTITY", "the site to follow, if several save into the repository"}}},
+       {"promote",
+        {{"backup", "NUMBER", "serve from this backup (default: the newest whole one)"}}},
+       {"follow promote hand-over", {{"yes", "", "do not ask; scripts need this"}}},
+       client::ConnectionFlags()},
+      "cairn standby follow --repository=/mnt/backups --yes\ncairn standby promote"};
+}
+
+}  // namespace cairn::standby

@@ -1,0 +1,232 @@
+#include "src/operations/users/signon/provider.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+
+#include "src/base/invalid.h"
+#include "src/base/log.h"
+#include "src/base/quoted.h"
+#include "src/env/file.h"
+#include "src/net/tls/network.h"
+#include "src/services/s3/protocol/hashes.h"
+#include "src/store/auth/login/base64.h"
+#include "src/store/auth/login/digest.h"
+
+namespace cairn::signon {
+namespace {
+
+// A key that the provider has withdrawn counts for this long, or for a day while it is away.
+constexpr env::Duration kKeysFresh = std::chrono::minutes(5);
+constexpr env::Duration kKeysUsable = std::chrono::hours(24);
+// Anybody can cause a fetch, with a token of an unknown key.
+constexpr env::Duration kBetweenFetches = env::seconds(1);
+constexpr env::Duration kProviderTimeout = env::seconds(5);
+// Forged tokens must leave room for those whose keys are known.
+constexpr size_t kMostWaiters = 64;
+constexpr size_t kMostDocumentBytes = 256 << 10;
+
+bool HaveSameServer(const std::string& first, const std::string& second) {
+  const auto a = client::ParseWebUrl(first), b = client::ParseWebUrl(second);
+  return a.ok() && b.ok() && a->server == b->server;
+}
+
+bool TakesBasicLogin(const Json& discovery) {
+  const auto* methods = discovery.if_contains("token_endpoint_auth_methods_supported");
+  return methods == nullptr || !methods->is_array() ||
+         std::ranges::any_of(methods->get_array(), [](const boost::json::value& method) {
+           return TextOf(&method) == "client_secret_basic";
+         });
+}
+
+}  // namespace
+
+std::string CodeFlow::State() const {
+  return auth::ToBase64(auth::View(auth::HmacSha256(verifier, "state")));
+}
+
+std::string CodeFlow::Nonce() const {
+  return auth::ToBase64(auth::View(auth::HmacSha256(verifier, "nonce")));
+}
+
+Result<std::unique_ptr<Provider>> Provider::Make(const env::Env& env, ProviderSettings settings) {
+  std::unique_ptr<Provider> made(new Provider(env, std::move(settings)));
+  tls::Settings trust;
+  trust.ca_file = made->settings_.ca_file;
+  trust.protocols = {"http/1.1"};
+  auto network = tls::Wrap(env, trust);
+  if (!network.ok())
+    return Invalid(
+        absl::StrReplaceAll(network.status().message(), {{"--trusted-ca-file", "ca-file"}}));
+  made->network_ = *std::move(network);
+  for (const auto* path :
+       {&made->settings_.client_secret_file, &made->settings_.bearer_token_file}) {
+    if (const auto secret = made->ReadSecret(*path); !secret.ok()) return secret.status();
+  }
+  return made;
+}
+
+// It reads the file at each use, because Kubernetes replaces a pod's token.
+Result<std::string> Provider::ReadSecret(const std::string& path) const {
+  if (path.empty()) return std::string();
+  const Result<std::string> text = env::ReadWholeFile(env_.files, path);
+  if (!text.ok()) return Away(text.status().message());
+  return std::string(absl::StripAsciiWhitespace(*text));
+}
+
+Status Provider::Away(const std::string& why) const {
+  return {StatusCode::kUnavailable,
+          "cannot use the provider " + Quoted(settings_.name) + ": " + why};
+}
+
+bool Provider::IsWithin(env::Duration age, const std::optional<env::Time>& time) const {
+  return time && env_.executor.Now() - *time < age;
+}
+
+env::Routine<Result<Json>> Provider::Fetch(const std::string& url, const std::string& authorization,
+                                           const std::string& form) {
+  const Result<client::WebUrl> place = ParseProviderUrl(settings_, url);
+  if (!place.ok()) co_return Away(place.status().message());
+  const client::HttpFetch::Request request{.host = place->host,
+                                           .path = place->path,
+                                           .token = authorization,
+                                           .timeout = kProviderTimeout,
+                                           .content_type = form.empty() ? "" : kFormType,
+                                           .body = form,
+                                           .most_bytes = kMostDocumentBytes};
+  const env::Future<Result<http::ClientAnswer>> answered;
+  const auto fetch = std::make_unique<client::HttpFetch>(
+      env_.executor, network_->Connect(place->server.ToAddress()), request, answered.Setter());
+  const Result<http::ClientAnswer> answer = co_await answered;
+  if (!answer.ok()) {
+    co_return Away(
+        url + ": " +
+        absl::StrReplaceAll(answer.status().message(), {{"--trusted-ca-file", "ca-file"}}));
+  }
+  Json document = ParseJson(answer->body);
+  if (answer->status == 200) co_return document;
+  if (!form.empty() && answer->status < 500 && document.contains("error")) {
+    co_return Status(StatusCode::kUnauthenticated,
+                     "the provider refuses the code: " + Quoted(TextOf(document, "error")));
+  }
+  co_return Away(url + " answers with the status " + std::to_string(answer->status));
+}
+
+env::Routine<Status> Provider::FetchKeys() {
+  const Result<std::string> bearer = ReadSecret(settings_.bearer_token_file);
+  if (!bearer.ok()) co_return bearer.status();
+  std::string authorization = bearer->empty() ? "" : "Bearer " + *bearer;
+  const std::string no_form;
+  if (settings_.keys_url.empty() || !settings_.client_id.empty()) {
+    const std::string& issuer = settings_.issuer;
+    const std::string url =
+        issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration";
+    Result<Json> found = co_await Fetch(url, authorization, no_form);
+    if (!found.ok()) co_return found.status();
+    if (const std::string own = TextOf(*found, "issuer"); own != issuer)
+      co_return Away("it calls itself " + Quoted(own) + "; set issuer to exactly that");
+    discovery_ = *std::move(found);
+  }
+  const std::string url =
+      settings_.keys_url.empty() ? TextOf(discovery_, "jwks_uri") : settings_.keys_url;
+  // The token goes only to servers that the operator has named.
+  if (settings_.keys_url.empty() && !HaveSameServer(url, settings_.issuer)) authorization.clear();
+  const Result<Json> set = co_await Fetch(url, authorization, no_form);
+  if (!set.ok()) co_return set.status();
+  const boost::json::value* const keys = set->if_contains("keys");
+  if (keys == nullptr || !keys->is_array()) co_return Away(url + " has no list of keys");
+  keys_ = KeySet(keys->get_array());
+  fetched_ = env_.executor.Now();
+  co_return OkStatus();
+}
+
+env::Future<> Provider::Refresh() {
+  env::Future<> refreshed;
+  waiters_.emplace_back(refreshed.Setter());
+  refreshing_.Start(0, RefreshForWaiters());
+  return refreshed;
+}
+
+env::Routine<> Provider::RefreshForWaiters() {
+  while (!waiters_.empty()) {
+    std::vector<env::Task> served = std::exchange(waiters_, {});
+    last_fetch_ = co_await FetchKeys();
+    tried_ = env_.executor.Now();
+    if (!last_fetch_.ok() && warnings_.Allow(env_.executor.Now()))
+      log::Warn("cannot fetch the keys of an identity provider", {{"error", last_fetch_}});
+    for (env::Task& waiter : served) waiter();
+    co_await env::Sleep(env_.executor, kBetweenFetches);
+  }
+}
+
+env::Routine<Status> Provider::CheckSignature(const WebToken& token) {
+  const auto verifies = [&] { return IsWithin(kKeysUsable, fetched_) && keys_.Verify(token); };
+  if (IsWithin(kKeysFresh, tried_) && verifies()) co_return OkStatus();
+  const bool crowded = waiters_.size() >= kMostWaiters;
+  if (!crowded) co_await Refresh();
+  if (verifies()) co_return OkStatus();
+  if (crowded) co_return Away("too many sign-ons wait for it; try again");
+  if (!last_fetch_.ok()) co_return last_fetch_;
+  co_return BadToken("its signature fits no key of the provider " + Quoted(settings_.name));
+}
+
+env::Routine<Result<std::string>> Provider::Endpoint(const char* name) {
+  if (!IsWithin(kKeysFresh, fetched_)) {
+    if (waiters_.size() >= kMostWaiters) co_return Away("too many sign-ons wait for it; try again");
+    co_await Refresh();
+    if (!last_fetch_.ok()) co_return last_fetch_;
+  }
+  std::string url = TextOf(discovery_, name);
+  const Status usable = ParseProviderUrl(settings_, url).status();
+  if (!usable.ok()) co_return Away(std::string(name) + ": " + usable.message());
+  co_return url;
+}
+
+env::Routine<Result<std::string>> Provider::LoginUrl(const CodeFlow& flow) {
+  const Result<std::string> url = co_await Endpoint("authorization_endpoint");
+  if (!url.ok()) co_return url;
+  Form query;
+  query.emplace_back("response_type", "code");
+  query.emplace_back("client_id", settings_.client_id);
+  query.emplace_back("redirect_uri", flow.redirect_uri);
+  query.emplace_back("scope", settings_.scopes);
+  query.emplace_back("state", flow.State());
+  query.emplace_back("nonce", flow.Nonce());
+  query.emplace_back("code_challenge_method", "S256");
+  query.emplace_back("code_challenge",
+                     auth::ToBase64(s3::Hash(s3::Algorithm::kSha256, flow.verifier).view()));
+  const char separator = url->find('?') == std::string::npos ? '?' : '&';
+  co_return url.value() + separator + EncodeForm(query);
+}
+
+env::Routine<Result<WebToken>> Provider::Redeem(const CodeFlow& flow, const std::string& code) {
+  const Result<std::string> url = co_await Endpoint("token_endpoint");
+  if (!url.ok()) co_return url.status();
+  const Result<std::string> secret = ReadSecret(settings_.client_secret_file);
+  if (!secret.ok()) co_return secret.status();
+  Form form;
+  form.emplace_back("grant_type", "authorization_code");
+  form.emplace_back("code", code);
+  form.emplace_back("redirect_uri", flow.redirect_uri);
+  form.emplace_back("code_verifier", flow.verifier);
+  std::string authorization;
+  if (!secret->empty() && TakesBasicLogin(discovery_)) {
+    authorization = "Basic " + s3::Base64(Escaped(settings_.client_id) + ':' + Escaped(*secret));
+  } else {
+    form.emplace_back("client_id", settings_.client_id);
+    if (!secret->empty()) form.emplace_back("client_secret", *secret);
+  }
+  const std::string body = EncodeForm(form);
+  const Result<Json> answer = co_await Fetch(*url, authorization, body);
+  if (!answer.ok()) co_return answer.status();
+  if (!answer->contains("id_token"))
+    co_return Away("it gives no ID token; scopes must have openid");
+  Result<WebToken> token = WebToken::Parse(TextOf(*answer, "id_token"));
+  if (token.ok() && (!token->IsFor(settings_) || token->IsOfAnotherThan(settings_.client_id) ||
+                     TextOf(token->claims, "nonce") != flow.Nonce()))
+    co_return BadToken("its issuer, audience, azp or nonce is that of another sign-on");
+  co_return token;
+}
+
+}  // namespace cairn::signon
