@@ -2,7 +2,6 @@
 cairn_library(monitor
   SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc logs.cc monitor.cc objects.cc risk_log.cc
     risks.cc screen.cc service_rows.cc shards.cc site.cc stores.cc survey.cc words.cc
-    causes.cc
   DEPS cairn_base cairn_proto cairn_raft_proto absl::strings)
 
 cairn_test(monitor_test SOURCES causes_test.cc

@@ -12,8 +12,8 @@ cairn_library(backup
     cairn_objects_cipher cairn_env_sharing)
 cairn_test(backup_chain_test SOURCES repository/chain_test.cc DEPS cairn_backup cairn_env_sim)
 cairn_library(backup_service
-  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/fenced_scheduling.cc wiring/helper.cc wiring/member_job.cc
-    wiring/own_cluster.cc wiring/service.cc wiring/console_calls.cc wiring/scheduling.cc
+  SOURCES wiring/access.cc wiring/backup_flags.cc wiring/helper.cc wiring/member_job.cc
+    wiring/own_cluster.cc wiring/service.cc wiring/scheduling.cc
     wiring/backup_readings.cc wiring/backup_service.cc wiring/backup_times.cc
   DEPS cairn_backup cairn_background cairn_frontend cairn_member cairn_service
     cairn_console cairn_objects_backup

@@ -1,6 +1,6 @@
 # The store and its tables; simulation links this alone.
 cairn_library(mvcc
-  SOURCES applied_point.cc changes.cc files/change_journal.cc files/checkpoint.cc codec.cc files/files_home.cc files/flush.cc memory/flushed_values.cc files/flusher.cc hash_scan.cc files/hidden_versions.cc files/increment.cc
+  SOURCES applied_point.cc changes.cc files/change_journal.cc codec.cc files/files_home.cc files/flush.cc memory/flushed_values.cc files/flusher.cc hash_scan.cc files/hidden_versions.cc files/increment.cc
     key_counts.cc memory/key_table.cc key_walk.cc latest_ahead.cc files/latest_family.cc files/latest_from_versions.cc files/latest_rebuild.cc memory/lookahead.cc memory/memory.cc memory/memory_budget.cc owned_records.cc
     memory/prefetch.cc range_counts.cc reader.cc files/reclaimer.cc record_journal.cc scan.cc scan_ahead.cc files/sealer.cc store.cc system_records.cc txn.cc
     memory/empty_ranges.cc memory/value_cache.cc memory/upcoming_keys.cc memory/warm_up.cc memory/window.cc

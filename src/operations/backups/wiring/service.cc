@@ -1,20 +1,68 @@
 #include "src/operations/backups/wiring/service.h"
 
+#include <memory>
 #include <optional>
 #include <utility>
 
 #include "src/base/log.h"
+#include "src/cluster/member/host_view.h"
 #include "src/cluster/monitor/risks.h"
+#include "src/env/timer.h"
 #include "src/operations/backups/repository/marks.h"
 #include "src/operations/backups/transfer/refill.h"
 #include "src/operations/backups/wiring/backup_flags.h"
-#include "src/operations/backups/wiring/fenced_scheduling.h"
 #include "src/operations/backups/wiring/helper.h"
 #include "src/operations/backups/wiring/member_job.h"
 #include "src/operations/backups/wiring/scheduling.h"
 
 namespace cairn::backup {
 namespace {
+
+constexpr env::Duration kFencePollInterval = env::seconds(1);
+
+class FencedScheduling final : public Scheduling {
+ public:
+  explicit FencedScheduling(const frontend::Process& process)
+      : host_(process.host), schedule_(Scheduling::Make(process)) {}
+
+  void Use(config::BackupConfig config) override {
+    config_ = std::move(config);
+    Poll(/*changed=*/true);
+  }
+  void Stop() override {
+    timer_.Cancel();
+    schedule_->Stop();
+  }
+  void Describe(cairnpb::Vitals* vitals) const override { schedule_->Describe(vitals); }
+  void AddConsoleCalls(console::ConsoleCalls& calls) const override {
+    schedule_->AddConsoleCalls(calls);
+  }
+  void AddMetrics(frontend::MetricsText* page) const override { schedule_->AddMetrics(page); }
+
+ private:
+  void Poll(bool changed) {
+    member::StoreCopy* const first = host_.Find(kFirstGroup);
+    const bool fenced = first != nullptr && first->alarms().IsRaised(alarm::Type::kFenced);
+    if (std::exchange(fenced_, fenced) != fenced || changed)
+      schedule_->Use(fenced ? config::BackupConfig() : config_);
+    timer_.Cancel();
+    if (config_.access.place.empty()) return;
+    timer_.After(kFencePollInterval, [this] { Poll(false); });
+  }
+
+  member::HostView& host_;
+  const std::unique_ptr<Scheduling> schedule_;
+  config::BackupConfig config_;
+  bool fenced_ = false;
+  env::Timer timer_{host_.executor()};
+};
+
+// The schedule rests while the cluster takes no writes (docs/operating/standby.md). A standby's
+// settings name the followed site's repository, and its own data must not get there.
+// As Scheduling::Make.
+std::unique_ptr<Scheduling> MakeFencedScheduling(const frontend::Process& process) {
+  return std::make_unique<FencedScheduling>(process);
+}
 
 // Each member fetches its share of the bytes, and the leader then all that is left. The others step in
 // if it makes no progress for this long.

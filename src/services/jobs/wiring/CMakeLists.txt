@@ -9,7 +9,6 @@ cairn_library(jobs_worker_command
 # The half of `cairn job` that talks to a cluster, and what a member tells of jobs.
 cairn_library(jobs_cluster
   SOURCES api_link.cc bundle.cc cluster_command.cc job_verbs.cc member_setup.cc operator_calls.cc store_tree.cc
-    console_calls.cc
   DEPS cairn_jobs_api cairn_jobs_hosted cairn_jobs_local cairn_client cairn_frontend cairn_monitor cairn_service
     cairn_s3_link absl::time
     cairn_s3_service)

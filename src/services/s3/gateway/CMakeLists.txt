@@ -1,6 +1,6 @@
 # S3's operations.
 cairn_library(s3_gateway
-  SOURCES access_controls.cc acl.cc buckets.cc call.cc conditions.cc copy.cc cors.cc delete.cc document.cc expirer.cc
+  SOURCES access_controls.cc acl.cc buckets.cc call.cc conditions.cc copy.cc cors.cc delete.cc document.cc
     gateway.cc get.cc hash_queue.cc lifecycle.cc lists.cc locks.cc multipart.cc object_reader.cc operations.cc
     outcomes.cc pace.cc page.cc post.cc put.cc records.cc policy_document.cc policy_fit.cc rights.cc settings.cc
     dispatch.cc object_tagging.cc tags.cc transfers.cc encryption.cc sts.cc event_json.cc event_rules.cc event_stream.cc

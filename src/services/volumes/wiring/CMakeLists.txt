@@ -4,6 +4,5 @@ cairn_library(volumes_wiring SOURCES store_kind.cc DEPS cairn_volumes_api cairn_
 # The service, as the process sees it.
 cairn_library(volumes_service
   SOURCES service.cc
-    console_calls.cc
   DEPS cairn_volumes_link cairn_volumes_wiring cairn_etcd_service
     cairn_console)

@@ -6,7 +6,6 @@ cairn_library(zookeeper_wiring
 # The service, as the process sees it.
 cairn_library(zookeeper_service
   SOURCES service.cc
-    console_calls.cc
   DEPS cairn_zookeeper_admin cairn_zookeeper_config cairn_zookeeper_wiring cairn_env_posix
     cairn_client cairn_monitor cairn_service
     cairn_console)

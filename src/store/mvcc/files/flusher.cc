@@ -1,13 +1,32 @@
 #include "src/store/mvcc/files/flusher.h"
 
+#include <string>
 #include <utility>
 
 #include "src/base/log.h"
 #include "src/env/worker.h"
-#include "src/store/mvcc/files/checkpoint.h"
+#include "src/store/mvcc/codec.h"
+#include "src/store/mvcc/files/sorted_files.h"
+#include "src/store/mvcc/store.h"
 
 namespace cairn::mvcc {
 namespace {
+
+// Makes the second set of files for Store::Checkpoint, and reads what it contains.
+// Runs on the thread that writes batches. Errors are those of the files.
+Result<Store::CheckpointInfo> MakeCheckpoint(SortedFiles& files, const std::string& folder,
+                                             const std::string& system_key) {
+  if (Status s = files.Checkpoint(folder); !s.ok()) return s;
+  const auto point = ReadDurablePoint(files);
+  if (!point.ok()) return point.status();
+  Store::CheckpointInfo info;
+  if (*point) info.applied = (*point)->applied;
+  std::string encoded;
+  const Result<bool> found = files.Get(Family::kSystem, kSystemRecordPrefix + system_key, &encoded);
+  if (!found.ok()) return found.status();
+  if (*found) info.system = std::move(encoded);
+  return info;
+}
 
 // A flush that has begun keeps its priority. So after one has held up the next window, the machine
 // counts as busy for this long, and no flush yields.
