@@ -187,10 +187,7 @@ class StoreRun {
 
   Status Shard(const cairnpb::StoreRequest& request) {
     const std::string& name = request.name();
-    Status begun = Call(frontend::kShardStoreCall, request).status();
-    if (begun.code() == StatusCode::kUnimplemented)
-      return {begun.code(), "this member is too old for that; upgrade all members first"};
-    if (!begun.ok()) return begun;
+    if (Status s = Call(frontend::kShardStoreCall, request).status(); !s.ok()) return s;
     const env::Time until = loop_.Now() + 2 * members_.options().command_timeout;
     for (; !HasShards(name); Pause()) {
       if (loop_.Now() < until) continue;
@@ -285,13 +282,6 @@ class StoreRun {
                          : flags_.closed  ? frontend::kCreateClosedCall
                                           : frontend::kCreateStoreCall;
     const auto made = Call(method, request, seeded);
-    if (made.status().code() == StatusCode::kUnimplemented) {
-      return {StatusCode::kUnimplemented, std::string("this member is too old for ") +
-                                              (flags_.volume    ? "volumes"
-                                               : flags_.sharded ? "--sharded"
-                                                                : "--closed") +
-                                              "; ask an upgraded one"};
-    }
     if (flags_.closed && flags_.password_file.empty() && MayBeDone(made.status()))
       Show("the password of root in " + name + ": " + request.root_password() + "\n");
     if (made.status().code() == StatusCode::kDeadlineExceeded) {

@@ -98,10 +98,8 @@ Status PrepareRoot(const frontend::Invocation& call, UserCalls& calls) {
 
 Result<bool> IsClosed(UserCalls& calls) {
   const Result<std::string> answer = calls.cluster().Tell(frontend::kGetClosedCall);
-  if (answer.ok()) return *answer == auth::kClosedMessage;
-  if (answer.status().code() != StatusCode::kUnimplemented) return answer.status();
-  return Status(StatusCode::kFailedPrecondition,
-                "this member is too old; upgrade all members first");
+  if (!answer.ok()) return answer.status();
+  return *answer == auth::kClosedMessage;
 }
 
 Result<std::string> RightsOfAnybody(UserCalls& calls) {

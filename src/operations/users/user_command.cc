@@ -245,7 +245,7 @@ Result<int> WithUsersOrSelf(const Invocation& call) {
   const auto cluster = call.connect();
   if (!cluster.ok()) return cluster.status();
   UserCalls calls(**cluster);
-  const Result<client::Identity> me = client::Whoami(**cluster);
+  const Result<client::Identity> me = (*cluster)->Ask(client::kWhoamiCall);
   if (!me.ok()) return client::Failed(me.status());
   if (!call.operands.empty() && (me->root || call.operands != std::vector{me->user}))
     return AsOperator(call, calls, Run);

@@ -147,7 +147,7 @@ template <Printed (*Run)(RootClient&, const Invocation&, const client::Identity&
 Result<int> AsAnyUser(const Invocation& call) {
   const auto cluster = call.connect();
   if (!cluster.ok()) return cluster.status();
-  const Result<client::Identity> me = client::Whoami(**cluster);
+  const Result<client::Identity> me = (*cluster)->Ask(client::kWhoamiCall);
   return me.ok() ? client::Finish(Run(**cluster, call, *me)) : client::Failed(me.status());
 }
 

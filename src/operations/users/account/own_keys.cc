@@ -214,7 +214,7 @@ OwnKeys::Answer<OwnKeys::Keys> OwnKeys::ReadKeys(env::Time deadline) {
   if (found.ok()) co_return found;
   co_return Status(StatusCode::kUnavailable,
                    host_.stores().Find(objects::kStoreName) == nullptr
-                       ? "the cluster has no store `files`; upgrade all members, and start one "
+                       ? "the cluster has no store `files`; start a member "
                          "with --listen-s3-urls"
                        : "its replica of the store `files` does not serve; see `cairn status`");
 }

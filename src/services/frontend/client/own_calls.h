@@ -7,10 +7,6 @@
 #include "src/base/status.h"
 #include "src/services/frontend/call.h"
 
-namespace cairn::frontend {
-class RootClient;
-}
-
 namespace cairn::client {
 
 struct Identity {
@@ -34,9 +30,5 @@ inline constexpr frontend::Call<frontend::Empty, Identity> kWhoamiCall{
 // All login tokens of the user end.
 inline constexpr frontend::Call<PasswordChange, frontend::Empty> kOwnPasswordCall{
     "/cairnpb.Users/ChangeOwnPassword", frontend::Permission::kUser, frontend::WritesOwnLine};
-
-// Finds a member that answers, and asks it. A member of release 0.4.0 cannot tell, and serves only
-// operators, so its caller counts as one without a name.
-Result<Identity> Whoami(frontend::RootClient& cluster);
 
 }  // namespace cairn::client

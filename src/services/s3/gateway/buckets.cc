@@ -87,7 +87,7 @@ env::Routine<> ListBuckets(Call& call) {
 }
 
 // This ignores x-amz-object-ownership. The bucket's account owns every object anyway, and programs
-// for release 0.4 may send BucketOwnerEnforced and then an ACL.
+// may send BucketOwnerEnforced and then an ACL.
 env::Routine<> CreateBucket(Call& call) {
   StoredHeaders tags;
   const auto check = [&](std::string_view document) {

@@ -103,10 +103,7 @@ MaybeError RemoveWildcards(catalogpb::EventFilter* filter) {
 env::Routine<> GetEventRules(Call& call) {
   catalogpb::Read read = call.NewRead();
   read.mutable_events()->set_rules(true);
-  const catalogpb::ReadReply reply = co_await call.TryRead(std::move(read));
-  // A data node may have asked a member of release 0.4, which knows no rules.
-  if (reply.outcome() != catalogpb::OK && reply.outcome() != catalogpb::MALFORMED)
-    co_return call.Fail(reply.outcome());
+  const catalogpb::ReadReply reply = co_await call.Read(std::move(read));
   XmlWriter xml(kEventRulesRoot);
   for (const auto& rule : reply.event_answer().rules().rules()) WriteEventRule(rule, xml);
   call.ReplyXml(xml);

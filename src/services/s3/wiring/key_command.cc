@@ -116,12 +116,12 @@ Printed AddAsOperator(RootClient& cluster, const catalogpb::AccessKey& key) {
 Printed AddKey(RootClient& cluster, const Invocation& call) {
   const Result<catalogpb::AccessKey> key = ReadNewKey(call);
   if (!key.ok()) return key.status();
-  const Result<Identity> me = client::Whoami(cluster);
+  const Result<Identity> me = cluster.Ask(client::kWhoamiCall);
   if (!me.ok()) return me.status();
   return me->root ? AddAsOperator(cluster, *key) : AddOwnKey(cluster, call, *me, *key);
 }
 
-// A member of release 0.4.0 tells only the keys' own limits.
+// It shows only the keys' own limits.
 Result<KeyList> KeysByLimits(RootClient& cluster) {
   catalogpb::Read read;
   read.set_list_access_keys(true);
@@ -134,7 +134,7 @@ Result<KeyList> KeysByLimits(RootClient& cluster) {
 }
 
 Result<KeyList> KeysOf(RootClient& cluster, const Identity& me) {
-  // Without a name, it is such a member, or there are no users whose permissions would matter.
+  // Without a name, there are no users whose permissions would matter.
   return me.user.empty() ? KeysByLimits(cluster) : cluster.Ask(kListKeysCall);
 }
 
@@ -183,7 +183,7 @@ template <Printed (*Run)(RootClient&, const Invocation&, const Identity&)>
 Result<int> WithIdentity(const Invocation& call) {
   const auto cluster = call.connect();
   if (!cluster.ok()) return cluster.status();
-  const Result<Identity> me = client::Whoami(**cluster);
+  const Result<Identity> me = (*cluster)->Ask(client::kWhoamiCall);
   return me.ok() ? client::Finish(Run(**cluster, call, *me)) : client::Failed(me.status());
 }
 
