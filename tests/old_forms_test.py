@@ -87,7 +87,7 @@ RULES = [
     Rule(r"\b(?:Wal::Open|WriteCatalog|RenewIdentity|datadir::WriteIdentity)\(", "use datadir::FolderWriter",
          "auto log = wal::Wal::Open(env, options);", {
              "src/config/data_dir.cc": "the member keeps its own identity",
-         }, scope=("src/program/", "src/services/", "src/operations/")),
+         }, scope=("src/config/", "src/program/", "src/services/", "src/operations/")),
 ]
 
 

@@ -135,7 +135,7 @@ def matches(pattern: str, files: str) -> list[tuple[pathlib.Path, re.Match[str]]
 def module_of(path: pathlib.Path) -> str:
     """Such as src/raft/ or src/services/s3/."""
     parts = path.relative_to(ROOT).parent.parts
-    return "/".join(parts[:3 if parts[:2] == ("src", "services") else 2]) + "/"
+    return "/".join(parts[:3 if parts[:2] in (("src", "services"), ("src", "operations")) else 2]) + "/"
 
 
 def near(files: Iterable[pathlib.Path]) -> tuple[str, ...]:
@@ -184,7 +184,7 @@ def lives(seconds: float, upgrade: bool) -> Check:
         words += (f"--previous={previous_release.PROGRAMS}/cairn",)
     return Lives("lives/upgrade" if upgrade else "lives/new", words, max(seconds, LIFE_S),
                  (*PROGRAMS, PREVIOUS) if upgrade else PROGRAMS,
-                 ("tests/lives/", "src/cluster/", "src/program/", "src/operations/"),
+                 ("tests/lives/", "src/cluster/", "src/config/", "src/program/", "src/operations/"),
                  alone=True, needs_root=True, summary=r"\d+ lives passed, \d+ failed")
 
 

@@ -171,7 +171,7 @@ def page() -> str:
         if path.stem.endswith("_test") or b"void Fields(" not in path.read_bytes():
             continue
         if FIELDS.search(cpp.code_of(path)):
-            if module != (module := "/".join(relative.parts[1:3 if relative.parts[1] == "services" else 2])):
-                lines.append(f"## {module.removeprefix('services/').capitalize()}\n")
+            if module != (module := relative.parts[2 if relative.parts[1] in ("services", "operations") else 1]):
+                lines.append(f"## {module.capitalize()}\n")
             lines += [f"[{relative}](../../../{relative})\n", "```text", *Source(path).layouts(), "```\n"]
     return "\n".join(lines)

@@ -254,9 +254,11 @@ Status DataDir::Adopt(Identity found, const Config& config) {
   if (config.name_given && config.name != found.name) {
     // Version 0.1.0 stored a name with its quotes and blanks, which flags now drop.
     const bool literal = found.name.find_first_of("'\" \t\r") != std::string::npos;
-    return Refused(whose + ", not to member " + Quoted(config.name) +
-                   "; correct --data-dir or --name" +
-                   (literal ? ". If it is the right directory, leave out --name" : ""));
+    return Refused(
+        whose + ", not to member " + Quoted(config.name) + "; correct --data-dir or --name" +
+        (literal ? ". If it is the right directory, leave out --name, and give --data-dir=" +
+                       config.data_dir
+                 : ""));
   }
   if (DescribesAnotherCluster(config, found)) {
     return Refused(whose + " (--initial-cluster=" + datadir::ToString(found.first_members) +

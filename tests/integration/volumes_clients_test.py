@@ -738,6 +738,8 @@ class Links(OnVolume):
             other = volumes.write_link(self.folder / "shop", "shop", [], user="ann", password_file="shop.password",
                                        endpoints=f"127.0.0.1:{listener.getsockname()[1]}", timeout="1s")
             self.assertIn("is not meant for these members", self.error_of(other))
+            (self.folder / "shop.password").write_text("dummy\n", encoding="utf-8")
+            self.assertIn("is not meant for these members", self.error_of(other, ETCDCTL_ENDPOINTS="127.0.0.1:1"))
             listener.setblocking(False)
             self.assertRaises(BlockingIOError, listener.accept)
 

@@ -12,7 +12,8 @@ enum class LeaderClaim : uint8_t {
   kOurs,               // the one that this member has settled
   kSettled,            // any other settled one
   kProposed,           // it proposes one in this term, and this member knows no later proposal
-  kOutdated,           // it has recorded no such proposal, because its disk has failed
+  kOutdated,           // it has recorded no such proposal: its disk has failed, or it is
+                       // of 0.5.0 and below format 6
   kProposedOnOldData,  // the same two, and its log has old data
   kOutdatedOnOldData,
   kOnlyOldData,  // it has never recorded a proposal

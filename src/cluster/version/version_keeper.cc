@@ -64,6 +64,7 @@ void VersionKeeper::OnReplicaChanged() {
 // It goes on after each command, because publishing may have been the only thing missing.
 env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
   job.PauseFor({});  // an upgrade must not wait for a backoff
+  const env::Time hasty_until = executor_.Now() + kPublishTimeout;
   while (replica_.health().ok() && replica_.leader() != kNobody) {
     const bool published = versions_.Of(self_) == versions_.speaks();
     // After going back to an older program, an upgrade of the others has to wait for this line.
@@ -85,7 +86,8 @@ env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
     const std::string command = NextCommand();
     if (command.empty()) {
       if (versions_.served() && (published || !cluster_.Find(self_))) break;
-      co_await env::Sleep(executor_, kHastyCheckInterval);
+      co_await env::Sleep(executor_, executor_.Now() < hasty_until ? kHastyCheckInterval
+                                                                   : 10 * kHastyCheckInterval);
       continue;
     }
     const Status applied = co_await background::Propose(replica_, command, deadline);

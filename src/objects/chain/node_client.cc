@@ -52,6 +52,11 @@ class PortNodeClient final : public NodeClient {
   }
 
  private:
+  static Status WithAdvice(const Place& place, const Status& status) {
+    if (status.code() != StatusCode::kUnimplemented) return status;
+    return {status.code(), "the data node at " + place.address.text + " is too old; upgrade it"};
+  }
+
   // `done` may destroy this client, so it runs outside the routine.
   env::Routine<> Deliver(MakeOrder order, absl::AnyInvocable<void(MakeOutcome)> done) {
     const auto is_packed = [](const Place& p) { return Fragment::Of(p.generation).packed; };
@@ -77,7 +82,7 @@ class PortNodeClient final : public NodeClient {
       Order(to, FrameType::kPull, fields, made.Setter());
     }
     const Status status = co_await made;
-    co_return MakeOutcome{status, to.disk};
+    co_return MakeOutcome{WithAdvice(to, status), to.disk};
   }
 
   env::Routine<MakeOutcome> MakeAll(MakeOrder& order) {
@@ -101,7 +106,7 @@ class PortNodeClient final : public NodeClient {
                  answer.Setter());
     const Result<Caller::Reply> reply = co_await answer;
     MakeOutcome made;
-    if (!reply.ok()) co_return MakeOutcome{reply.status()};
+    if (!reply.ok()) co_return MakeOutcome{WithAdvice(first, reply.status())};
     if (DecodeFields(reply->fields, &made.status, &made.disk)) co_return made;
     co_return MakeOutcome{{StatusCode::kInternal, "a data node's answer is malformed"}};
   }

@@ -32,9 +32,8 @@ constexpr env::Duration kProposalTimeout = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
 constexpr env::Duration kNodePollInterval = env::seconds(1);
 constexpr char kOldTokensAdvice[] =
-    "the cluster still accepts node tokens of 0.3.0. Run `cairn node retire-old-tokens` of 0.5.0 "
-    "at "
-    "a member of 0.5.0. Upgrading the last such member also ends them";
+    "the cluster still accepts node tokens of 0.3.0. At a member of 0.5.0, run its `cairn node "
+    "retire-old-tokens`. Stopping the last such member also ends them";
 
 class HostedNode final : public Node {
  public:
@@ -296,14 +295,20 @@ bool HostedNode::MaybeUpgradeLedger(const pb::LedgerState& state) {
 }
 
 // Nodes with tokens of 0.3.0 may still work with a member of 0.5.0, and retiring cannot be undone.
-// Members of earlier releases cannot be running beside this one.
+// Only one that runs counts, because a majority must suffice for stopped data. Without a leader, this
+// member cannot tell which ones run.
 bool HostedNode::MayRetireOldTokens() {
-  has_old_tokens_ = std::ranges::any_of(host_.cluster().speaks, [this](const auto& member) {
-    return member.first != options_.self && member.second.highest == version::kSixth;
+  if (serving_->group.replica().leader() == kNobody) return false;
+  const member::ClusterState& cluster = host_.cluster();
+  has_old_tokens_ = std::ranges::any_of(host_.peer_stats(), [&](const transport::PeerStats& peer) {
+    const auto speaks = cluster.speaks.find(peer.peer);
+    const std::optional<membership::Member> other = cluster.Find(peer.peer);
+    return peer.connected && other && !other->is_witness && speaks != cluster.speaks.end() &&
+           speaks->second.highest == version::kSixth;
   });
   if (has_old_tokens_ && errors_.Allow(env_.executor.Now()))
     log::Error("this member serves no objects", {{"reason", kOldTokensAdvice}});
-  return host_.cluster().serves && !has_old_tokens_;
+  return cluster.serves && !has_old_tokens_;
 }
 
 // Its secret counts only if the members have none yet.

@@ -151,8 +151,8 @@ TEST_F(NodeTest, AnOldStoreGetsTodaysRulesOnlyWhenNoMemberMayServeItsOldTokens) 
   EXPECT_FALSE(ReadTokens(files->store()).old_retired());
   EXPECT_FALSE(ReadLedgerState(files->store()).refuses_twins());
 
+  // Its record still says that it speaks format 6.
   Kill(2);
-  StartNode(2);
   ASSERT_TRUE(Until([&] { return StoreOf(1) != nullptr; }));
   ExpectTodaysRules(StoreOf(1)->store());
   EXPECT_TRUE(nodes_[1]->unusable_disks().empty());

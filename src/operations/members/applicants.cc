@@ -70,7 +70,7 @@ env::Routine<Result<NodeId>> Applicants::Place(const transport::Applicant& appli
   const auto old = std::ranges::find_if(members, [&](const membership::Member& m) {
     return membership::SamePlaces(m.peer_urls, applicant.urls, nullptr);
   });
-  MemberChanges::Who who{.name = applicant.name, .peer_urls = applicant.urls};
+  Who who{.name = applicant.name, .peer_urls = applicant.urls};
   const bool replaces = old != members.end();
   if (replaces) {
     if (!membership::HasRun(*old, (*cluster)->FirstMembers())) co_return old->id;

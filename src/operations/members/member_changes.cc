@@ -79,8 +79,7 @@ bool MayPassSoon(const Status& refusal) {
   return why.code() == StatusCode::kUnavailable || refusal.reason() == Reason::kConfChangeRefused;
 }
 
-std::string InitialClusterWith(const membership::Cluster& cluster,
-                               const MemberChanges::Who& added) {
+std::string InitialClusterWith(const membership::Cluster& cluster, const Who& added) {
   std::vector<std::string> entries;
   for (const membership::Member& member : cluster.Members()) {
     if (member.id == added.id) continue;

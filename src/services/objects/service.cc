@@ -129,7 +129,8 @@ Result<std::unique_ptr<frontend::Running>> StartObjects(const ObjectsConfig& sto
     process.budget.pool->Add("s3", SpareClientBytes(process.budget));
   auto node = Node::Make(process.loops, process.host, std::move(options));
   if (!node.ok()) return node.status();
-  process.objects = {*std::move(node), process.budget, store.manager.trash_time, {}};
+  process.objects = {*std::move(node),     process.budget,        store.manager.trash_time,
+                     !store.disks.empty(), store.master_key_file, {}};
   return std::unique_ptr<frontend::Running>(std::make_unique<RunningObjects>(process, store));
 }
 

@@ -264,8 +264,6 @@ class Dispatcher {
       job.waits_for = "a free slot";
     } else if (!full.empty()) {
       job.waits_for = "about " + MebibytesText(stage.disk_bytes) + " of a worker's disk";
-    } else if (stage.memory_bytes == 0) {
-      job.waits_for = "a worker newer than 0.3";
     } else {
       job.waits_for = "a worker with " + MebibytesText(stage.memory_bytes) + " of memory";
     }

@@ -218,7 +218,7 @@ void Coordinator::Attach(LinkId id, GroupId group) {
     parts_.host.Prioritize(group);
     return Refuse(id, kElsewhere, "the member has no replica of the file system that serves");
   }
-  if (!served->second.machine.HasNewestRules(served->second.group.versions()))
+  if (!served->second.machine.MayServe())
     return Refuse(id, kElsewhere, "the file system is not open yet; see `cairn fs ls`");
   // It might not know the subtree either, and take the session's right to write away.
   if (!hello.path.empty() && hello.identity.cluster == served->second.machine.head().life &&

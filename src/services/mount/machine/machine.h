@@ -44,7 +44,9 @@ class Machine final : public apply::KindApplier {
   const std::map<Ino, Subtree>& subtrees() const { return tables_.metadata.subtrees(); }
   const std::set<Ino>& full_subtrees() const { return tables_.metadata.full_subtrees(); }
   bool IsOpenIn(ClusterId cluster) const { return head().cluster == cluster.value; }
-  // Until then it serves no mount, and operators' changes wait: see old_rules.h.
+  // Until then it serves no mount, and operators' changes wait: see old_rules.h. It does not
+  // wait for the rules of format 7, because an alarm may hold those up for long.
+  bool MayServe() const { return head().merges; }
   bool HasNewestRules(const version::Versions& versions) const {
     return head().merges && (head().locking_readers || !versions.Allows(kLockingReadersVersion));
   }

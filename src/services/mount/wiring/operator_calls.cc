@@ -130,9 +130,7 @@ Operating UnderNewestRules(const Operation& call, member::HostView& host,
                            member::StoreCopy& group) {
   const Machine& machine = MachineIn(group);
   // An incomplete one refuses the change itself.
-  const auto is_ready = [&] {
-    return machine.HasNewestRules(group.versions()) || machine.head().incomplete();
-  };
+  const auto is_ready = [&] { return machine.MayServe() || machine.head().incomplete(); };
   const bool ready = co_await PollUntil(host.executor(), call.deadline, is_ready);
   if (!ready)
     co_return Status(StatusCode::kUnavailable,
@@ -147,7 +145,7 @@ env::Routine<bool> AwaitOpening(const Operation& call, member::HostView& host,
   const auto has_announced = [&](NodeId id) { return machine.gateways().contains(id.value); };
   const auto is_ready = [&] {
     const bool settled = std::ranges::all_of(group.record().wanted.members, has_announced);
-    return machine.IsOpenIn(host.cluster().id) && machine.HasNewestRules(group.versions()) &&
+    return machine.IsOpenIn(host.cluster().id) && machine.MayServe() &&
            has_announced(host.self()) &&
            (settled || host.executor().Now() - call.began >= kAnnounceTimeout);
   };

@@ -74,7 +74,6 @@ void Identities::OnAnswer(const std::string& proof, bool token, const Result<std
   Result<Identity> identity = Identity();
   if (answer.ok()) {
     etcd::Resumed state(*answer);
-    // Release 0.4 sends no revision. It counts as 0, which is before any change of users.
     identity =
         Identity{state.caller, state.rest.U8() != 0, static_cast<int64_t>(state.rest.Varint())};
     if (!known_[token].contains(proof))

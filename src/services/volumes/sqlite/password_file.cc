@@ -32,7 +32,11 @@ bool IsOwnFile(const std::string& link_path, const std::string& file, std::strin
   if (file != OwnPasswordFile(link_path)) return false;
   // A stranger may have called a link `shop`, to get the shop.password that consents to shop.db.
   const bool has_extension = link_path.find('.', link_path.rfind('/')) != std::string::npos;
-  return has_extension || !IsLink(config::PlainText(lines).substr(PasswordIn(lines).size()));
+  if (has_extension) return true;
+  // Or the one that shop.db may use because the environment lists its endpoints.
+  const char* const list = std::getenv(kEndpointsVariable);
+  return (list == nullptr || *list == '\0') &&
+         !IsLink(config::PlainText(lines).substr(PasswordIn(lines).size()));
 }
 
 bool EnvironmentLists(const LinkFile& link) {
