@@ -103,7 +103,7 @@ Status SiteJob::TakeOver() {
             "that backup lacks " + GapsOf(*possible) + "; promote with another --backup"};
   }
   const uint64_t from = sources_.last();
-  const Result<std::optional<HandOver>> last = marks.LastHandOver(from);
+  const Result<std::optional<standby::HandOver>> last = marks.LastHandOver(from);
   if (!last.ok()) return last.status();
   const Result<Verdict> verdict =
       *last ? marks.Decide(from, (*last)->fence, Verdict::kTaken) : Verdict::kCancelled;
