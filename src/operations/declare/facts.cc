@@ -155,7 +155,9 @@ Status ReadObjects(const Declaration& all, RootClient& cluster, ObjectFacts* fac
   }
   if (Status s = ReadWebhooks(all, cluster, facts); !s.ok()) return s;
   for (const Bucket& bucket : all.buckets) {
-    if (Status s = ReadBucket(bucket, cluster, &facts->buckets[bucket.name]); !s.ok()) return s;
+    BucketFacts& found = facts->buckets[bucket.name];
+    if (!facts->bucket_names.contains(bucket.name)) continue;
+    if (Status s = ReadBucket(bucket, cluster, &found); !s.ok()) return s;
   }
   return all.mentions_keys() ? ReadKeys(all, cluster, facts) : OkStatus();
 }
