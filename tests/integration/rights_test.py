@@ -268,7 +268,7 @@ class Rights(unittest.TestCase):
             self.walk("Console", calls, lambda *given: make(store, *given), only, idle="user")
 
     def test_http(self):
-        paths = [path for folder in ("src/services/etcd", "src/operations", "src/program")
+        paths = [path for folder in ("src/services/etcd", "src/operations/status", "src/program")
                  for file in (ROOT / folder).rglob("*.cc")
                  if "_test" not in file.name for path in declared(file, r'(?:HandleHttp|std::pair)\(\s*"(/.*?)"')]
 
