@@ -56,8 +56,7 @@ Status CheckOldSet(const mvcc::FilesHome& home, bool only_copy) {
 
 }  // namespace
 
-Status CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder,
-                            bool alone) {
+Status CheckOldStores(env::FileSystem& files, const datadir::OfflineFolder& folder, bool alone) {
   const auto head = wal::ReadIdentity(files, LogFolder(folder));
   // Release 0.3 marks the log first, and goes on with the old files if it has no room.
   const bool marked = head.ok() && *head && (*head)->prefix.version == wal::kUpgradedVersion;
