@@ -203,7 +203,8 @@ TEST_F(ManagerTest, TrashThatWasFreedAfterABackupIsNoLoss) {
   StartManager(ClusterId(8));
   Run(40);
   EXPECT_EQ(figures().extents_without_good_copy + figures().missing_copies, 0u);
-  EXPECT_EQ(Files(shared), "1.1:1 2.1:1 3.2:1");
+  // The audit has the two copies replaced that lack the trash. A frozen store keeps their files.
+  EXPECT_EQ(Files(shared), "1.1:1 1.4:1 2.1:1 2.3:1 3.2:1");
   EXPECT_EQ(figures().backup_bytes, kBlockDataBytes);
   ExpectIdle();
 }
@@ -267,7 +268,7 @@ TEST_F(ManagerTest, TheRestOfAnExtentWithALostBlockGetsItsCopies) {
     ASSERT_EQ(nodes_.disks[disk].files.size(), 1u);
     EXPECT_EQ(nodes_.disks[disk].files.begin()->second, (Blocks{1, 2}));
   }
-  EXPECT_EQ(figures().missing_copies, 2u);
+  EXPECT_EQ(figures().missing_copies, 3u);  // each of them lacks the lost block
   Drop(lost);
   Run(40);
   EXPECT_EQ(figures().missing_copies, 0u);

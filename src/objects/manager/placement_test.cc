@@ -220,7 +220,7 @@ TEST_F(PlacementTest, AFrozenStoreSpreadsItsCopiesAndKeepsTheOldOnes) {
 TEST_F(PlacementTest, CopiesShareTheLastMachine) {
   Build(2, 2);
   const Made extent = Store(1);
-  EXPECT_EQ(extent.disks.size(), 2u);
+  EXPECT_EQ(extent.disks.size(), 3u);
   Power(2, false);
   Run(90);
   EXPECT_EQ(GoodCopies(Extent(extent.id)), 2u);

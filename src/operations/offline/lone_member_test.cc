@@ -339,6 +339,11 @@ TEST_F(LoneMemberTest, ForceKeepsTheIdOnlyWhereNoMemberCanHaveBeenForgotten) {
 TEST_F(LoneMemberTest, EachRecoveryDrawsAnIdentity) {
   ASSERT_NO_FATAL_FAILURE(Fill());
   uint64_t before = 0;
+  Offline(0, [&](env::sim::Process& process) {
+    membership::LineageFile file(process.env(), "/data/member");
+    ASSERT_TRUE(file.Load().ok());
+    before = file.get().identity;
+  });
   for (const bool new_cluster : {true, false}) {
     ASSERT_TRUE(Recover(0, new_cluster).ok());
     Offline(0, [&](env::sim::Process& process) {

@@ -282,7 +282,14 @@ TEST_F(GrownTest, AllThatWasLostIsMadeGood) {
 // No member holds everything, but each entry's data exists on some member.
 TEST_F(GrownTest, MembersThatLostDifferentEntriesRepairEachOther) {
   ASSERT_NO_FATAL_FAILURE(Grow());
-  ASSERT_NO_FATAL_FAILURE(PutUntilFlushed(0));
+  // No member may flush the values below, and cut them from its log.
+  const auto flushes_soon = [](const auto& member) {
+    return member->store().applied().index.value > member->store().durable().index.value + 14;
+  };
+  for (int n = 0; n < 100 && std::ranges::any_of(members_, flushes_soon); ++n) {
+    Put(0, 1);
+    ASSERT_TRUE(BecomeLevel());
+  }
   const LogIndex before = members_[0]->store().applied().index;
   std::array<std::string, kMembers> values;
   for (size_t i = 0; i < kMembers; ++i) {
@@ -294,7 +301,7 @@ TEST_F(GrownTest, MembersThatLostDifferentEntriesRepairEachOther) {
   const LogIndex last = members_[0]->store().applied().index;
   KillAll();
   for (size_t i = 0; i < kMembers; ++i) {
-    ASSERT_TRUE(GarbleInLog(i, values[i]));
+    ASSERT_TRUE(GarbleInLog(i, values[i].substr(0, 200)));  // the log may change a sector's edges
     Start(i);
     ASSERT_TRUE(opened_[i].ok()) << opened_[i];
     EXPECT_LE(members_[i]->store().applied().index, before);
@@ -428,6 +435,13 @@ TEST_F(GrownTest, ALostStoreIsMadeGoodByWhomItHasForgotten) {
     return members_[first]->replica().status().first_index > LogIndex(60) &&
            members_[other]->store().applied() == members_[first]->store().applied();
   }));
+  // Its state must reach the beginning of the first one's log.
+  const auto flushed = [&](size_t i) { return members_[i]->store().durable().index; };
+  for (int n = 0; n < 100; ++n) {
+    world_.RunFor(milliseconds(500));
+    if (flushed(other) >= flushed(first)) break;
+    Put(first, 1);
+  }
   Kill(other);
   EXPECT_FALSE(Done(first, command::Kind::kPut, PutOf("kept by one alone")));
   Kill(first);

@@ -38,6 +38,7 @@ TEST_F(Nodes, EachWriteOfABatchHasItsOwnZxid) {
 TEST_F(Nodes, ABatchWritesTheCountersOfAParentOnce) {
   RawClient& c = Begin();
   c.Do({Create("/a"), Create("/a/0")});
+  world_.RunFor(env::seconds(1));
   const int64_t z = FactsOf(0).zxid;
   const uint64_t puts = group(0).applier().stats().operations.puts;
   const Call refused = Multi({Create("/a/3"), Create("/a")});

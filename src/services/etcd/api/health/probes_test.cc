@@ -52,7 +52,7 @@ TEST_F(ProbesTest, TheProcessLivesAndIsNotReady) {
               HasSubstr("\r\n\r\n{\"health\":\"false\",\"reason\":\"it waits\"}"));
   const std::string metrics = Ask("GET /metrics");
   EXPECT_THAT(metrics, HasSubstr("\netcd_server_has_leader 0\n"));
-  EXPECT_THAT(metrics, HasSubstr("\ncairn_build_info{formats=\"1\",version="));
+  EXPECT_THAT(metrics, HasSubstr("\ncairn_build_info{formats=\"1 to 7\",version="));
   EXPECT_THAT(metrics, HasSubstr("\netcd_server_version{server_version=\"3.6.9\"} 1\n"));
 }
 
