@@ -86,8 +86,8 @@ env::Routine<Status> VersionKeeper::Pass(background::Job& job) {
     const std::string command = NextCommand();
     if (command.empty()) {
       if (versions_.served() && (published || !cluster_.Find(self_))) break;
-      co_await env::Sleep(executor_, executor_.Now() < hasty_until ? kHastyCheckInterval
-                                                                   : 10 * kHastyCheckInterval);
+      const int intervals = executor_.Now() < hasty_until ? 1 : 10;
+      co_await env::Sleep(executor_, intervals * kHastyCheckInterval);
       continue;
     }
     const Status applied = co_await background::Propose(replica_, command, deadline);
