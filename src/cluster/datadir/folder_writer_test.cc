@@ -52,7 +52,7 @@ env::Routine<Status> WriteExample(env::Env env, OfflineFolder folder, Identity i
     plan.lineage = kNewLineage;
     plan.skips = true;
     plan.catalog.emplace();
-    if (way == Way::kAppend) plan.alone_at.emplace().push_back("http://localhost:2380");
+    if (way == Way::kAppend) plan.alone_at.emplace().emplace_back("http://localhost:2380");
   }
   co_return co_await writer.Finish(plan);
 }

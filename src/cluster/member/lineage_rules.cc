@@ -43,7 +43,7 @@ LeaderVerdicts VerdictsOn(LeaderClaim claim) {
   switch (claim) {
     //                               open    old_data settled
     case kOurs:              return {kTake,  kTake,   kTake};
-    case kSettled:           return {kAdopt, kAdopt,  kDrop};
+    case kSettled:
     case kProposed:          return {kAdopt, kAdopt,  kDrop};
     case kOutdated:          return {kDrop,  kDrop,   kDrop};
     case kProposedOnOldData: return {kAdopt, kAdopt,  kTake};

@@ -14,17 +14,18 @@ Attempt UnaryAttempt(std::string path, std::string request) {
 
 Attempt StreamAttempt(std::string path, std::string request, Client::Requests requests,
                       std::function<std::optional<Status>(std::string_view, bool is_first)> read) {
-  return [=](Client& client, Client::OnReply done) {
+  return [method = std::move(path), message = std::move(request), requests,
+          reader = std::move(read)](Client& client, Client::OnReply done) {
     const auto reply = std::make_shared<Client::OnReply>(std::move(done));  // null once it has run
     const auto end = [reply](const Status& status) {
       if (*reply == nullptr) return;
       std::exchange(*reply, nullptr)(status.ok() ? Result<std::string>(std::string()) : status);
     };
     client.Stream(
-        path, request, requests,
-        [reply, end, read, is_first = true](std::string_view message) mutable {
+        method, message, requests,
+        [reply, end, reader, is_first = true](std::string_view piece) mutable {
           if (*reply == nullptr) return;
-          if (const auto status = read(message, std::exchange(is_first, false))) end(*status);
+          if (const auto status = reader(piece, std::exchange(is_first, false))) end(*status);
         },
         [end, requests](const Status& status) {
           const bool early = status.ok() && requests == Client::Requests::kOpen;

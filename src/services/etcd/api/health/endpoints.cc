@@ -92,7 +92,7 @@ void Endpoints::Serve(http::Routes& server, std::string_view front_page) {
   server.HandleHttp("/health", [this](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) Health(request, std::move(call));
   });
-  server.HandleHttp("/version", [this](const http::HttpRequest& request, http::HttpCall call) {
+  server.HandleHttp("/version", [](const http::HttpRequest& request, http::HttpCall call) {
     if (IsGet(request, call)) ReplyVersion(call);
   });
   server.HandleHttp("/metrics", [this](const http::HttpRequest& request, http::HttpCall call) {
