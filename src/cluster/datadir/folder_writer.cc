@@ -138,8 +138,8 @@ Status FolderWriter::ClearAllButMark() {
   return remove({"store", "groups", "lineage", "lineage.copy", "refill", "refill.bytes"});
 }
 
-// The mark goes last, because only with it the rest may be removed. What cannot be removed stays
-// useless, and the next run tries again.
+// This removes the mark last, because a run may remove the other files only while the mark exists.
+// If a removal fails, the folder stays unusable, and the next run tries again.
 void FolderWriter::Abandon() {
   log_.reset();
   if (!std::exchange(marked_, false)) return;

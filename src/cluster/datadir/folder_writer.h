@@ -46,8 +46,8 @@ namespace cairn::datadir {
 
 // How the log of one group goes on. All of it counts as committed.
 struct LogStart {
-  // A log without entries, for a state that is complete up to `applied`. Raft takes it for a log
-  // that was cut there.
+  // A log without entries, for a state that is complete up to `applied`. Raft treats it as a log
+  // that was compacted there.
   static LogStart After(GroupId group, raft::EntryId applied) {
     return {.group = group, .term = applied.term, .last = applied.index, .reset = applied};
   }

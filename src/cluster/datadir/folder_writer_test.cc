@@ -22,7 +22,6 @@ constexpr ClusterId kNewCluster(777);
 constexpr uint64_t kNewLineage = 42;
 constexpr uint64_t kOldEntry = 5, kNewEntry = 10;
 
-// What the folder holds.
 struct Found {
   bool has_identity = false, locks_out = false, has_catalog = false, asks_to_rejoin = false;
   Identity identity;

@@ -7,7 +7,7 @@
 namespace cairn::member {
 namespace {
 
-// What a waiting request costs beside its own bytes.
+// The memory that a waiting request needs in addition to its own bytes.
 constexpr size_t kHeldRequestBytes = 512;
 
 }  // namespace

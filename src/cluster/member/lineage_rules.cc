@@ -7,7 +7,7 @@
 namespace cairn::member {
 namespace {
 
-// What the leader tells of its identity. "Old data" is from before there were identities.
+// The identity that the leader claims. "Old data" was written before clusters had identities.
 enum class LeaderClaim : uint8_t {
   kOurs,               // the one that this member has settled
   kSettled,            // any other settled one

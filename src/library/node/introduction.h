@@ -19,7 +19,7 @@ struct Introduction {
   bool has_group = false;
   // See OwnId. 0: none yet.
   ClusterId proposed_id = {};
-  // What the sender announces in its calls. Empty without a group.
+  // The address that the sender announces in its calls. Empty if it has no group.
   std::string address = {};
   bool rejoining = false;
 

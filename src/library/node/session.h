@@ -92,7 +92,7 @@ class Session final : private transport::Receiver {
   std::optional<Sequel> sequel_;
   std::optional<OwnId> own_id_;  // while the group has the shared id
   OtherGroups other_groups_;
-  // It runs while there is no leader, and while somebody waits for the group's first client.
+  // It runs while there is no leader.
   Inquiry inquiry_;
   int ticks_without_leader_ = 0;
 

@@ -1,4 +1,4 @@
-// Who a new member is, and where, for the commands that make its folder.
+// The identity and the folder of a new member, for the commands that create one.
 #pragma once
 
 #include "src/base/random.h"

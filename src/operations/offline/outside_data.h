@@ -1,4 +1,4 @@
-// What services tell the operator about their data outside the stores, such as the bytes of objects.
+// Collects the services' advice about data outside the stores, such as the bytes of objects.
 #pragma once
 
 #include <algorithm>

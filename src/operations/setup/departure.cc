@@ -156,7 +156,8 @@ class Departure {
     return OkStatus();
   }
 
-  // What may be refused comes first. The member goes last, because its removal ends root's certificate.
+  // Steps that the cluster may refuse come first. The member is removed last, because that ends
+  // root's certificate.
   Status TakeOutWith(MemberCalls& cluster) {
     const auto report = cluster.Ask(frontend::kReportCall);
     if (!report.ok())
