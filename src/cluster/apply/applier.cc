@@ -6,7 +6,7 @@
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
 #include "src/cluster/apply/entry_auditor.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/skip.h"
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/conf_record.h"

@@ -1,11 +1,7 @@
 #include "src/cluster/apply/site.h"
 
-#include <optional>
-#include <variant>
-
-#include "src/cluster/placement/map_commands.h"
-#include "src/store/auth/own_password.h"
-#include "src/store/auth/signed_on.h"
+#include "src/store/command/command.h"
+#include "src/store/mvcc/store.h"
 
 namespace cairn::apply {
 namespace {
@@ -14,37 +10,22 @@ namespace {
 // can say why it refuses, without the first group.
 constexpr int kRoleBits = 3;
 
-SiteRole RoleOfFence(const alarm::Alarms& alarms) {
-  const uint64_t newest = alarms.Get(alarm::Type::kFenced).back().member.value;
-  return static_cast<SiteRole>(newest & ((1 << kRoleBits) - 1));
-}
-
-SiteRecord StoredSite(const mvcc::Store& first) {
-  return codec::Parse<SiteRecord>(first.System(kSiteKey).value_or("")).value_or(SiteRecord());
-}
-
-bool AddsOrRemovesStore(const alarm::Alarms& alarms, std::string_view body) {
-  const std::optional<placement::MapCommand> change = placement::DecodeMapCommand(body);
-  if (!change) return false;
-  // A standby that gets its first disks needs the store `files`.
-  if (const auto* create = std::get_if<placement::Create>(&*change))
-    return create->name != create->kind || RoleOfFence(alarms) != SiteRole::kStandby;
-  return std::holds_alternative<placement::Remove>(*change) ||
-         std::holds_alternative<placement::MakeSharded>(*change) ||
-         std::holds_alternative<placement::SetQuota>(*change);
-}
-
 }  // namespace
 
 SiteRecord SiteRecord::Become(SiteRole next) const {
-  SiteRecord record{.number = number + 1, .owner = owner, .role = next};
+  SiteRecord record{.number = number + 1, .owner = owner, .role = next, .formers = formers};
   if (next != SiteRole::kActive)
     record.fence = NodeId(record.number << kRoleBits | static_cast<uint64_t>(next));
   return record;
 }
 
+SiteRole SiteRecord::RoleOf(NodeId fence) {
+  return static_cast<SiteRole>(fence.value & ((1 << kRoleBits) - 1));
+}
+
 SiteRecord ReadSite(const mvcc::Store& first, uint64_t identity) {
-  SiteRecord stored = StoredSite(first);
+  SiteRecord stored =
+      codec::Parse<SiteRecord>(first.System(kSiteKey).value_or("")).value_or(SiteRecord());
   if (stored.owner == identity) return stored;
   return {.number = stored.number, .owner = identity};
 }
@@ -53,60 +34,6 @@ std::string SiteCommand(const SiteRecord& next) {
   std::string entry;
   command::Encode(command::Kind::kSite, codec::Encode(next), &entry);
   return entry;
-}
-
-bool IsFenced(const mvcc::Store& store) {
-  return alarm::Alarms(store).IsRaised(alarm::Type::kFenced);
-}
-
-std::vector<alarm::Alarm> AlarmsToDisarm(const alarm::Alarms& alarms) {
-  std::vector<alarm::Alarm> raised = alarms.Get(alarm::Type::kNone);
-  std::erase_if(raised, [](const alarm::Alarm& each) { return each.type == alarm::Type::kFenced; });
-  return raised;
-}
-
-Status FencedError(const alarm::Alarms& alarms) {
-  const SiteRole role = RoleOfFence(alarms);
-  const std::string why = role == SiteRole::kStandby       ? "it is a standby"
-                          : role == SiteRole::kHandingOver ? "it hands over to another site"
-                                                           : "another site has taken over from it";
-  return {StatusCode::kFailedPrecondition, Reason::kOther,
-          "this cluster takes no writes, because " + why + "; see `cairn status`"};
-}
-
-bool FenceRefuses(const alarm::Alarms& alarms, command::Kind kind, std::string_view body) {
-  using command::Kind;
-  switch (kind) {
-    case Kind::kPut:
-    case Kind::kDeleteRange:
-    case Kind::kTxn:
-    case Kind::kLeaseGrant:
-    case Kind::kLeaseRevoke:
-    case Kind::kLeaseExpire:
-    case Kind::kSetClosed:
-      return true;
-    case Kind::kStoreMap:
-      return AddsOrRemovesStore(alarms, body);
-    default:
-      return (kind >= Kind::kAuthEnable && kind <= Kind::kRoleRevokePermission) ||
-             kind == auth::kOwnPassword || kind == auth::kSignOn;
-  }
-}
-
-Result<std::string> SiteApplier::Apply(Context& context, command::Kind kind,
-                                       std::string_view body) {
-  if (kind != command::Kind::kSite || versions_.agreed() < kSites)
-    return next_->Apply(context, kind, body);
-  const std::optional<SiteRecord> record = codec::Parse<SiteRecord>(body);
-  if (!record) return command::Malformed();
-  if (record->number != StoredSite(context.store()).number + 1)
-    return Status(StatusCode::kAborted, "the site's record has changed meanwhile");
-  context.txn().SetSystem(kSiteKey, body);
-  for (const alarm::Alarm& raised : alarms_.Get(alarm::Type::kFenced))
-    alarms_.Deactivate(context.txn(), raised);
-  if (record->fence != NodeId())
-    alarms_.Activate(context.txn(), {alarm::Type::kFenced, record->fence});
-  return std::string();
 }
 
 }  // namespace cairn::apply

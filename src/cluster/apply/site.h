@@ -1,25 +1,21 @@
-// A cluster's role among sites that share a repository (docs/internals/standby.md), and the fence
-// that keeps it from taking writes.
-//
-// The first group's record says which role the cluster has. The fence is an alarm in each store, so
-// each store stops at one entry of its own log, and no member can acknowledge a later write.
+// A cluster's role among sites that share a repository (docs/internals/standby.md). The first group
+// keeps it, and src/operations/sites/protocol decides how it changes.
 #pragma once
 
 #include <cstdint>
-#include <memory>
+#include <map>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "src/base/fields.h"
-#include "src/cluster/apply/kind_applier.h"
-#include "src/cluster/version/versions.h"
-#include "src/store/alarm/alarms.h"
+
+namespace cairn::mvcc {
+class Store;
+}
 
 namespace cairn::apply {
 
-inline constexpr version::Version kSites = version::kSixth;
 inline constexpr std::string_view kSiteKey = "site";
 
 // cairnpb::Site::Role has the same numbers.
@@ -32,7 +28,22 @@ enum class SiteRole : uint8_t {
   kSuperseded
 };
 
+// How far an order has come.
+enum class SitePhase : uint8_t {
+  kNone,
+  // Of a hand-over, while the cluster still takes writes:
+  kCatchUp,      // it makes a backup, and waits for its standbys
+  kPauseMounts,  // mounts stop their changes, and save them
+  // Of a promotion or its rehearsal, once it has a candidate:
+  kFetch,   // `files` gets the records and the bytes
+  kStage,   // members say that they have their stores and the master key
+  kVerify,  // only in a rehearsal: members read all of that again
+  kClaim,   // only in a promotion: it takes the repository over
+};
+
 struct SiteBackup {
+  friend bool operator==(const SiteBackup&, const SiteBackup&) = default;
+
   uint64_t number = 0;  // 0: none
   uint64_t run = 0;
   int64_t unix_seconds = 0;
@@ -42,11 +53,42 @@ void Fields(auto& io, Is<SiteBackup> auto& v) {
   io(v.number, codec::Fixed(v.run), v.unix_seconds, v.every_seconds);
 }
 
+// The backup that a promotion will serve if it can, and what it must claim for that.
+struct Candidate {
+  friend bool operator==(const Candidate&, const Candidate&) = default;
+
+  SiteBackup backup = {};
+  uint64_t from = 0;       // the site that has the repository
+  NodeId hand_over = {};   // the fence of its hand-over; 0: none is open
+  bool planned = false;    // `backup` is that hand-over's
+  uint64_t takeovers = 0;  // since `backup` was made, with this one
+};
+void Fields(auto& io, Is<Candidate> auto& v) {
+  io(v.backup, codec::Fixed(v.from), v.hand_over, v.planned, v.takeovers);
+}
+
+// Why a member or a store does not get on.
+struct Obstacle {
+  friend bool operator==(const Obstacle&, const Obstacle&) = default;
+
+  bool blind = false;  // the member cannot open the repository, so another does the leader's part
+  std::string text = {};
+};
+void Fields(auto& io, Is<Obstacle> auto& v) { io(v.blind, v.text); }
+
 // A command has the whole next record. It takes effect only on the record that its proposer has seen.
 struct SiteRecord {
+  friend bool operator==(const SiteRecord&, const SiteRecord&) = default;
+
   bool follows() const { return role == SiteRole::kStandby || role == SiteRole::kPromoting; }
+  bool pauses_mounts() const {
+    return phase == SitePhase::kPauseMounts || role == SiteRole::kHandingOver;
+  }
+  // The identity that the repository's marks about this fence have.
+  uint64_t name() const { return known_as != 0 ? known_as : owner; }
   // The next record of a cluster that takes this role. It has a new fence, and forgets the rest.
   SiteRecord Become(SiteRole next) const;
+  static SiteRole RoleOf(NodeId fence);
 
   uint64_t number = 0;  // of changes so far
   uint64_t owner = 0;   // the cluster's identity; a restored copy of the record does not count
@@ -54,7 +96,7 @@ struct SiteRecord {
   NodeId fence = {};  // the `member` of the alarm FENCED that all stores should have; 0: none
   // The last backup of a hand-over, or the one on which a promotion ends or has ended.
   SiteBackup backup = {};
-  // The ids that have finished the present step: of fenced groups, or of members that are ready.
+  // The ids that have finished the present step: of groups in a hand-over, and else of members.
   std::vector<uint64_t> done = {};
   // The identity that has taken over from this one. In a promotion, it is the cluster's next.
   uint64_t successor = 0;
@@ -72,17 +114,39 @@ struct SiteRecord {
   std::string wanted_backup = {};  // empty: the newest
   bool planned = false;
   uint64_t takeovers = 0;  // since `backup` was made, with this one
-  bool is_final = false;   // `backup` can no longer change
+  bool is_final = false;   // it has taken over, and `backup` can no longer change
   std::string plan = {};   // never changes once it is set
   // After the switch: the former identity, until the object store has resumed.
   uint64_t settles = 0;
+
+  // The rest came with format version 7. Of a hand-over, a promotion or a rehearsal:
+  uint64_t order = 0;  // the number of the record with which it began
+  SitePhase phase = SitePhase::kNone;
+  bool revocable = false;  // no other site can know of it yet, so `resume` needs no repository
+  bool rehearses = false;
+  Candidate candidate = {};
+  std::vector<NodeId> away = {};  // members that get no store which the others can hold
+  uint64_t master_key = 0;        // that the candidate's bytes need
+  std::string lacks = {};         // a forced promotion goes on without this
+  std::string refusal = {};       // why the last promotion or rehearsal has given up
+  std::map<uint64_t, Obstacle> obstacles = {};  // by member, or by group
+
+  // Of a standby:
+  bool checks_locks = false;               // locked objects of its own would be lost
+  std::vector<uint64_t> passed_over = {};  // other clusters that the operator knows of
+
+  // After `cairn recover`:
+  std::vector<uint64_t> formers = {};  // earlier identities; a takeover of one stops this cluster
+  uint64_t known_as = 0;               // 0: as `owner`
 };
 void Fields(auto& io, Is<SiteRecord> auto& v) {
   io(v.number, codec::Fixed(v.owner), v.role, v.fence, v.backup, v.done, codec::Fixed(v.successor),
      v.cancels, codec::Fixed(v.wanted_source), codec::Fixed(v.source), v.replaces_data,
      v.only_planned, v.wanted_backup, v.planned, v.takeovers, v.is_final, v.plan,
      codec::Fixed(v.settles));
-  io.Check(v.role <= SiteRole::kSuperseded);
+  io.Tail(true, v.order, v.phase, v.revocable, v.rehearses, v.candidate, v.away, v.master_key,
+          v.lacks, v.refusal, v.obstacles, v.checks_locks, v.passed_over, v.formers, v.known_as);
+  io.Check(v.role <= SiteRole::kSuperseded && v.phase <= SitePhase::kClaim);
   io.SkipRest();
 }
 
@@ -90,28 +154,5 @@ void Fields(auto& io, Is<SiteRecord> auto& v) {
 SiteRecord ReadSite(const mvcc::Store& first, uint64_t identity);
 // Its error is Aborted if the record has changed since it was `next.number - 1`.
 std::string SiteCommand(const SiteRecord& next);
-
-bool IsFenced(const mvcc::Store& store);
-// All that are raised, except the fence.
-std::vector<alarm::Alarm> AlarmsToDisarm(const alarm::Alarms& alarms);
-// The answer to a write while the fence is raised. It says why.
-Status FencedError(const alarm::Alarms& alarms);
-// For stores with etcd's commands: whether the fence, which is raised, refuses this one.
-bool FenceRefuses(const alarm::Alarms& alarms, command::Kind kind, std::string_view body);
-
-// Keeps the record, and the first group's own fence.
-class SiteApplier final : public CommandApplier {
- public:
-  SiteApplier(const version::Versions& versions, alarm::Alarms& alarms,
-              std::unique_ptr<CommandApplier> next)
-      : versions_(versions), alarms_(alarms), next_(std::move(next)) {}
-
-  Result<std::string> Apply(Context& context, command::Kind kind, std::string_view body) override;
-
- private:
-  const version::Versions& versions_;
-  alarm::Alarms& alarms_;
-  const std::unique_ptr<CommandApplier> next_;
-};
 
 }  // namespace cairn::apply

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/placement/map_commands.h"
 #include "src/store/mvcc/store_harness.h"
 

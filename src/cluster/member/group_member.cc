@@ -5,7 +5,7 @@
 
 #include "src/base/log.h"
 #include "src/base/mutation.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/skip.h"
 #include "src/cluster/member/disk_room.h"
 #include "src/cluster/member/groups/group_frames.h"

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "src/cluster/apply/common_commands.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/membership/majority_clock.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/deferred_work.h"

@@ -2,7 +2,7 @@
 // (docs/operating/backup.md#automatic-deletion).
 #pragma once
 
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/objects/ledger/ledger.h"
 
 namespace cairn::objects {

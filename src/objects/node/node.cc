@@ -5,7 +5,7 @@
 
 #include "src/base/lifetime.h"
 #include "src/base/log.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/background/report.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/member/service_store.h"

@@ -6,7 +6,7 @@
 #include "proto/cairn/blocks.pb.h"
 #include "src/base/invalid.h"
 #include "src/base/log.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/catalog/commands.h"

@@ -8,7 +8,7 @@
 #include "src/base/invalid.h"
 #include "src/base/log.h"
 #include "src/base/text.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/member/store_handle.h"
 #include "src/env/log_limit.h"
 #include "src/operations/common/call_as_root.h"

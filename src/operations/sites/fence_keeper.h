@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/site.h"
 #include "src/cluster/background/runner.h"
 #include "src/cluster/member/host.h"

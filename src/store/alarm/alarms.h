@@ -21,7 +21,7 @@ namespace cairn::alarm {
 
 // etcdserverpb.AlarmType. A client may raise other numbers too: they are stored and forbid nothing.
 //
-// kFenced is Cairn's own (src/cluster/apply/site.h). Its number is one that no old log has.
+// kFenced is Cairn's own (src/cluster/apply/fence.h). Its number is one that no old log has.
 enum class Type : int32_t { kNone = 0, kNoSpace = 1, kCorrupt = 2, kFenced = 0x46454e43 };
 
 struct Alarm {

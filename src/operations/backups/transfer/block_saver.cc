@@ -269,7 +269,7 @@ std::string BlockSaver::ChooseHelper(const Window& window, const std::vector<std
 
 void BlockSaver::Start(Window window) {
   ++threads_[window.helper];
-  open_.push_back(std::async(std::launch::async, &BlockSaver::Save, this, std::move(window)));
+  open_.push_back(std::async(cluster_.launch(), &BlockSaver::Save, this, std::move(window)));
 }
 
 // An old part stays while it has a block that the cluster has lost.
@@ -333,7 +333,7 @@ Status BlockSaver::EndFirst() {
     shunned_[std::exchange(window->helper, "")] = cluster_.Now() + kHelperShunnedFor;
     // At the front, so that those which fail together are saved one by one, in little memory.
     ++threads_[""];
-    open_.push_front(std::async(std::launch::async, &BlockSaver::Save, this, *std::move(window)));
+    open_.push_front(std::async(cluster_.launch(), &BlockSaver::Save, this, *std::move(window)));
     return OkStatus();
   }
   if (Status s = tick_(/*in_doubt=*/true); !s.ok()) return s;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -54,6 +55,8 @@ class Cluster {
 
   virtual env::Time Now() const;
   virtual void Pause(env::Duration time);
+  // For work beside the calling thread. The simulator has no threads, so it defers that.
+  virtual std::launch launch() const { return std::launch::async; }
 
   template <class Request, class Answer>
   Result<Answer> Ask(const frontend::Call<Request, Answer>& call,

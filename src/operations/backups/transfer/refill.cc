@@ -220,7 +220,7 @@ class Refilling {
         // Extents end in their order, so this line is free.
         RefillLine* const line = &lines_[begun_++ % lines_.size()];
         open_.emplace_back(extent.extent(),
-                           std::async(std::launch::async, &RefillLine::Fill, line, extent));
+                           std::async(cluster_.launch(), &RefillLine::Fill, line, extent));
       }
       from = page->next();
     } while (from != 0);

@@ -30,6 +30,12 @@ void MemberJob::Restart() {
   job_.RunSoon();
 }
 
+void MemberJob::Wake() {
+  woken_ = true;
+  job_.RunSoon();
+  job_.Poll();
+}
+
 void MemberJob::Describe(cairnpb::Vitals* vitals) const {
   background::JobReports reports;
   runner_.AddReports(&reports);
@@ -38,6 +44,7 @@ void MemberJob::Describe(cairnpb::Vitals* vitals) const {
 
 env::Routine<Status> MemberJob::Run(background::Job& job) {
   cluster_.Resume();
+  woken_ = false;
   if (before_pass_) before_pass_();
   const NodeId leader = host_.group().replica().leader();
   turn_ = {.has_leader = leader != NodeId(), .leads = leader == host_.self()};
@@ -46,6 +53,7 @@ env::Routine<Status> MemberJob::Run(background::Job& job) {
   const auto passing = env::OnWorker(*worker_, [this] { return pass_(cluster_, turn_); });
   const Status status = co_await passing;
   if (cluster_.stops()) co_return OkStatus();
+  if (woken_) turn_.pause = env::Duration(0);
   if (turn_.pause) job.PauseFor(*turn_.pause);
   co_return status;
 }

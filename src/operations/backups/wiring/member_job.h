@@ -32,6 +32,8 @@ class MemberJob {
   void Stop();
   // Ends the pass without waiting, and begins the next one as soon as that is over.
   void Restart();
+  // Begins the next pass now, or as soon as the present one is over.
+  void Wake();
   void Describe(cairnpb::Vitals* vitals) const;
 
  private:
@@ -42,7 +44,7 @@ class MemberJob {
   const Pass pass_;
   const std::function<void()> before_pass_;
   Turn turn_;
-  bool stopped_ = false;
+  bool stopped_ = false, woken_ = false;
   const std::unique_ptr<env::Worker> worker_;
   background::Runner runner_;
   background::Job job_;

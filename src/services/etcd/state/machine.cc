@@ -1,9 +1,9 @@
 #include "src/services/etcd/state/machine.h"
 
 #include "src/base/check.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/map_applier.h"
 #include "src/cluster/apply/settings_applier.h"
-#include "src/cluster/apply/site.h"
 #include "src/cluster/apply/trust_applier.h"
 #include "src/cluster/apply/version_applier.h"
 #include "src/services/etcd/state/appliers/alarm_applier.h"

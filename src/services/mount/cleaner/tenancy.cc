@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/background/proposal.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"

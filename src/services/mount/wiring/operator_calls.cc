@@ -8,7 +8,7 @@
 
 #include "src/base/quoted.h"
 #include "src/base/text.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/monitor/screen.h"
 #include "src/cluster/monitor/words.h"

@@ -9,7 +9,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/background/proposal.h"
 #include "src/cluster/member/host_view.h"
 #include "src/net/tls/network.h"

@@ -5,7 +5,7 @@
 
 #include "src/base/proto.h"
 #include "src/cluster/apply/common_commands.h"
-#include "src/cluster/apply/site.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/requests.h"
