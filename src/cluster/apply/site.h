@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "src/base/fields.h"
+#include "src/base/status.h"
 
 namespace cairn::mvcc {
 class Store;
@@ -88,6 +89,9 @@ struct SiteRecord {
   uint64_t name() const { return known_as != 0 ? known_as : owner; }
   // The next record of a cluster that takes this role. It has a new fence, and forgets the rest.
   SiteRecord Become(SiteRole next) const;
+  // The next record of a cluster that a recovery gives this identity. It has the same fence, and no
+  // order goes on. FailedPrecondition: a promotion has taken the repository over, and must end.
+  Result<SiteRecord> Recovered(uint64_t identity) const;
   static SiteRole RoleOf(NodeId fence);
 
   uint64_t number = 0;  // of changes so far
