@@ -1,7 +1,8 @@
 # The report of the cluster, for `cairn status` and the status page.
 cairn_library(monitor
-  SOURCES background.cc contacts.cc diagnosis.cc history.cc journal.cc json.cc logs.cc monitor.cc objects.cc risk_log.cc
-    risks.cc screen.cc service_rows.cc shards.cc site.cc stores.cc survey.cc words.cc
+  SOURCES background.cc certificates.cc contacts.cc diagnosis.cc evidence.cc history.cc journal.cc json.cc logs.cc
+    monitor.cc objects.cc promises.cc risk_log.cc risks.cc screen.cc service_rows.cc shards.cc site.cc stores.cc
+    survey.cc words.cc
   DEPS cairn_base cairn_proto cairn_raft_proto absl::strings)
 
 cairn_test(monitor_test SOURCES causes_test.cc

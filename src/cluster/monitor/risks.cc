@@ -4,12 +4,12 @@
 #include <cstdlib>
 #include <utility>
 
+#include "src/cluster/monitor/certificates.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor {
 namespace {
 
-using cairnpb::Certificate;
 using cairnpb::Disk;
 using cairnpb::Member;
 using cairnpb::Problem;
@@ -18,55 +18,10 @@ using cairnpb::Store;
 
 // packaging/monitoring/alerts.yml has the same limits.
 constexpr int64_t kHourMs = 3'600'000;
-constexpr int64_t kCertificateNoticeMs = kHourMs * 24 * 30;
 constexpr int64_t kClockNoticeMs = 1000;
 constexpr int64_t kClockWarningMs = 60'000;
 constexpr int64_t kBackupNoticeMs = 36 * kHourMs;  // a nightly job has missed a night
 constexpr uint64_t kMiB = 1 << 20;
-
-std::string LifeOf(const Certificate& certificate, int64_t now_ms) {
-  if (now_ms > certificate.ends_ms()) return "expired " + Ago(certificate.ends_ms(), now_ms);
-  if (now_ms < certificate.begins_ms())
-    return "is valid only in " + Span((certificate.begins_ms() - now_ms) / 1000);
-  return "expires in " + Span((certificate.ends_ms() - now_ms) / 1000);
-}
-
-std::string RenewalOf(const Certificate& certificate) {
-  if (certificate.flag().ends_with("auto-tls"))
-    return "Restart the member once it has expired. That makes a new one.";
-  if (certificate.spare())
-    return "Renew this CA certificate, or take it out of the file if nobody needs it.";
-  return "Renew it and replace the file. The member needs no restart.";
-}
-
-void CheckCertificate(const std::string& name, const Certificate& certificate, int64_t now_ms,
-                      Risks& found) {
-  const auto add = [&](Problem::Severity severity, const char* code, const char* headline,
-                       std::string advice) {
-    const bool fails = severity == Problem::WARNING;
-    found.push_back({headline,
-                     certificate.flag() + " " + certificate.subject(),
-                     {severity, code,
-                      "The certificate \"" + certificate.subject() + "\" in " + certificate.flag() +
-                          " of " + name + " " + LifeOf(certificate, now_ms) +
-                          (fails ? ". New connections that need it fail." : "."),
-                      std::move(advice), "docs/operating/monitoring.md#certificates"}});
-  };
-  // Programs that renew short-lived certificates do so before the last tenth.
-  const int64_t notice_ms =
-      std::min(kCertificateNoticeMs, (certificate.ends_ms() - certificate.begins_ms()) / 10);
-  if (now_ms > certificate.ends_ms()) {
-    add(certificate.spare() ? Problem::NOTE : Problem::WARNING, "certificate_expired",
-        "a certificate has expired", RenewalOf(certificate));
-  } else if (now_ms < certificate.begins_ms()) {
-    if (certificate.spare()) return;  // the next authority, put there in good time
-    add(Problem::WARNING, "certificate_not_yet_valid", "a certificate is not yet valid",
-        "Check the time on this machine and at the issuer, or put the earlier file back.");
-  } else if (certificate.ends_ms() - now_ms < notice_ms) {
-    add(Problem::NOTE, "certificate_expiring", "a certificate expires soon",
-        RenewalOf(certificate));
-  }
-}
 
 void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
   const uint64_t total = disk.total_bytes();
@@ -182,9 +137,7 @@ void CheckAccess(const Report& report, Risks& found) {
 }  // namespace
 
 Risks RisksOfMachine(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms) {
-  Risks found;
-  for (const Certificate& certificate : machine.certificates())
-    CheckCertificate(name, certificate, now_ms, found);
+  Risks found = RisksOfCertificates(name, machine, now_ms);
   for (int i = 0; i < machine.disks_size(); ++i) {
     if (i == 0 || !SeemOneDisk(machine.disks(0), machine.disks(i)))
       CheckDisk(name, machine.disks(i), found);

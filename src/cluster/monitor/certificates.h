@@ -1,0 +1,14 @@
+// The rules for certificates that end (docs/operating/monitoring.md#certificates).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "proto/cairn/monitor.pb.h"
+#include "src/cluster/monitor/risks.h"
+
+namespace cairn::monitor {
+
+Risks RisksOfCertificates(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms);
+
+}  // namespace cairn::monitor
