@@ -148,6 +148,10 @@ struct Setup {
   void (*add_risks)(const cairnpb::Report&, std::vector<monitor::Risk>*) = nullptr;
   // Runs before the process reads its certificates. May be null.
   std::function<void(const env::Env&)> prepare = {};
+  // Reads and checks the files that `start` would, and changes nothing. A running member calls it
+  // on a worker, to learn whether a restart would work. The report is a recent one, or empty. May
+  // be null.
+  std::function<Status(env::FileSystem&, const cairnpb::Report&)> check_files = {};
   // Opens its ports. An error says what to do. Null: it has nothing to do on this member.
   std::function<Result<std::unique_ptr<Running>>(const Process&)> start = {};
   // It runs on the loop of this kind's store (StoreKind::single). Empty: on that of the default store.
