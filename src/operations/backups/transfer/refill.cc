@@ -184,7 +184,7 @@ class Refilling {
     if (pass_.lost.ok()) return meter_.bytes();
     return Status(StatusCode::kDataLoss,
                   "some bytes have not come back, but all others have: " + pass_.lost.message() +
-                      ". `cairn objects drop-lost --dry-run` names what lacks them");
+                      ". " + std::string(options_.advice));
   }
 
  private:

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "src/operations/backups/repository/repository.h"
 #include "src/operations/backups/transfer/cluster.h"
@@ -25,6 +26,8 @@ struct RefillOptions {
   const Manifest* first = nullptr;
   // It ends only when a restored cluster has read its old disks, and has what these lacked.
   bool awaits_old_disks = false;
+  // Ends the message of a loss.
+  std::string_view advice = "`cairn objects drop-lost --dry-run` names what lacks them";
 };
 
 // Returns how many bytes it has sent. It takes them from any backup, and may be repeated or run twice
