@@ -220,7 +220,8 @@ class MountLink(contextlib.ExitStack):
     """Speaks the mount port's protocol without a kernel. EOFError or OSError: the member has ended the link."""
 
     FRAMES = ("Hello Join KeepAlive LockRequest Release List Probe Goodbye Change Read Welcome Farewell Alive Granted "
-              "Revoke Released Listed Probed Confirmed Data Inspect Flushed Inspected Flush Seek Sought").split()
+              "Revoke Released Listed Probed Confirmed Data Inspect Flushed Inspected Flush Seek Sought "
+              "Paused").split()
 
     def __init__(self, cluster, caller):
         super().__init__()

@@ -64,7 +64,8 @@ ZOOKEEPER = {
 MOUNT = {"KeepAlive": (b"\1", "Alive"), "LockRequest": (b"\1\1\0\2", "Granted"), "Release": (b"\1\0", "Released"),
          "List": (b"\1\1\0\1", "Listed"), "Probe": (b"\1\1", "Probed"), "Goodbye": (b"", "Farewell"),
          "Change": (b"\1" + bytes(8) + b"\6\1" + bytes(6), "Confirmed"), "Read": (b"\1\1\0\1", "Data"),
-         "Inspect": (b"\1\1\1", "Inspected"), "Flushed": (b"\1", "Alive"), "Seek": (b"\1\0\1\0\0", "Sought")}
+         "Inspect": (b"\1\1\1", "Inspected"), "Flushed": (b"\1", "Alive"), "Seek": (b"\1\0\1\0\0", "Sought"),
+         "Paused": (b"\1", "Alive")}
 
 TAGS = "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
 S3_BODIES = {
@@ -292,7 +293,7 @@ class Rights(unittest.TestCase):
                 link.receive("Granted")
             link.send("Join", link.ticket)
             link.send(name, MOUNT[name][0])
-            if name == "Flushed":
+            if name in ("Flushed", "Paused"):
                 link.send("KeepAlive", b"\1")
             link.receive(MOUNT[name][1])
             if name != "Goodbye":

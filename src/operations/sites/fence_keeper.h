@@ -1,10 +1,14 @@
 // FenceKeeper: gives each store the fence that the site's record names, and removes any other. In a
-// hand-over it also records which stores are fenced. It belongs to the first group's loop.
+// hand-over it first pauses the mounts of each file system, and it records which stores have done each
+// step. It belongs to the first group's loop.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <set>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "src/cluster/apply/fence.h"
@@ -22,9 +26,16 @@ class FenceKeeper {
   FenceKeeper& operator=(const FenceKeeper&) = delete;
 
  private:
+  struct SeenMounts {
+    std::string file_system;
+    uint64_t pauses = 0, paused_for = 0;  // as in mount::Head
+    bool may_pause = false;               // the store has the format for it
+    std::string unpaused;                 // as mount::DescribeUnpaused
+  };
   struct Seen {
     std::vector<alarm::Alarm> fences;
     bool leads = false;
+    std::optional<SeenMounts> mounts = {};  // only of a file system
   };
 
   // Tells the keeper of the copies of one loop.
@@ -46,7 +57,11 @@ class FenceKeeper {
   apply::SiteRecord Site();
   env::Routine<Status> Pass(background::Job& job);
   env::Future<Result<Seen>> See(GroupId group, env::Time deadline);
-  bool Mend(GroupId group, const Seen& seen, NodeId wanted);
+  static std::string WhyNotQuiet(const Seen& seen, const apply::SiteRecord& site);
+  bool MendFence(GroupId group, const Seen& seen, NodeId wanted);
+  bool MendPause(GroupId group, const Seen& seen, const apply::SiteRecord& site);
+  void Propose(GroupId group, const std::string& command, const char* purpose);
+  void Keep(GroupId group, const Seen& seen, apply::SiteRecord& site);
 
   member::Host& host_;
   std::set<GroupId> open_;
@@ -54,6 +69,9 @@ class FenceKeeper {
   std::set<GroupId> unchecked_;
   uint64_t record_ = 0;  // the number of the last one that it has seen
   env::Time next_round_, rounds_until_;
+  // The order and the role of the present step, and when this member first saw it.
+  std::pair<uint64_t, apply::SiteRole> step_;
+  env::Time step_began_;
   background::Job job_;
   std::deque<Watcher> watchers_;
 };

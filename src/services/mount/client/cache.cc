@@ -192,7 +192,7 @@ int Cache::Change(Call& call, Item item, const SharedBytes& data) {
   // In an outage, another mount may get in the way of a change. An unlock only makes that less likely.
   const auto* lock = std::get_if<item::SetFileLock>(&item.change);
   if ((lock == nullptr || !lock->unlock) && !journal_.IsLinked(call)) return kLacking;
-  if (!journal_.HasRoom(call, data.size())) return kLacking;
+  if (!journal_.IsUnpaused(call) || !journal_.HasRoom(call, data.size())) return kLacking;
   Editor editor(*this, call);
   if (const int error = Apply(item, link_.session(), editor)) return error;
   if (context_.options.on_change) context_.options.on_change(call.request, item);

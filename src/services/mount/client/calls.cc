@@ -28,7 +28,7 @@ int Calls::Run(Call& call) {
   const int result = call.sequel ? call.sequel(call) : call.body(call);
   if (result != kLacking) return result;
   if (call.failure != 0) return call.failure;
-  if (denied_ && call.request != Request()) return EACCES;
+  if (denial_ != 0 && call.request != Request()) return denial_;
   if (call.signalled && call.signal == Call::Signal::kEndsWait) return EINTR;
   let_go_(call);
   return kLacking;
@@ -96,9 +96,9 @@ void Calls::Interrupt(Request request, bool fatal) {
   });
 }
 
-void Calls::SetDenied(bool denied) {
-  denied_ = denied;
-  if (!denied) return;
+void Calls::SetDenial(int error) {
+  denial_ = error;
+  if (error == 0) return;
   for (const auto& [id, call] : waiting_) Wake(id);
 }
 

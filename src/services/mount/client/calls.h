@@ -82,9 +82,9 @@ class Calls {
   // All calls get this errno, now and in future.
   void Refuse(int error);
   bool refusing() const { return refusal_ != 0; }
-  // Meanwhile requests get EACCES instead of waiting. The client's own work waits.
-  void SetDenied(bool denied);
-  bool denied() const { return denied_; }
+  // Meanwhile requests get this errno instead of waiting, and 0 ends that. The client's own work waits.
+  void SetDenial(int error);
+  int denial() const { return denial_; }
 
  private:
   int Run(Call& call);
@@ -96,7 +96,7 @@ class Calls {
   absl::AnyInvocable<void(Call&)> let_go_;
   CallId last_id_ = 0;
   int refusal_ = 0;
-  bool denied_ = false;
+  int denial_ = 0;
   absl::btree_map<CallId, std::unique_ptr<Call>> waiting_;
   absl::flat_hash_map<Request, CallId> by_request_;
   Waiters woken_;

@@ -120,6 +120,8 @@ void Client::ReadLink(Request request, Ino ino) {
 
 void Client::GetSpace(Request request) {
   parts_->calls.Start(request, [&p = *parts_](Call& call) {
+    // umount.fuse.cairn takes a failed `sync` of a mount that answers here for a loss.
+    if (p.IsFencedOut() && p.journal.last_unsettled() == 0) return EIO;
     p.context.kernel.ReplySpace(call.request, p.link.space());
     return kReplied;
   });

@@ -62,7 +62,8 @@ class Client {
   // Opens a session. An error says why that failed, and what to do. Make requests only after Ok.
   //
   // `failed` runs if the mount cannot go on later: the file system was removed or restored. All
-  // requests then get EIO. If only the user is refused, the mount keeps trying.
+  // requests then get EIO. If only the user is refused, or the site has handed over, the mount keeps
+  // trying.
   void Start(Done started, Done failed);
   // Collects the dirty pages of mappings. From then on, waiting and new requests get ENOTCONN. It waits
   // until the journal is durable, and ends the session.

@@ -423,6 +423,39 @@ TEST_F(Mount, ARefusedUserGetsEaccesUntilThePasswordIsRight) {
   EXPECT_EQ(Create("new"), 0);
 }
 
+TEST_F(Mount, APauseIsConfirmedOnceAllIsSavedAndOutlastsItsLink) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->confirms = false;
+  ASSERT_EQ(Create("new"), 0);
+  gateway_->full_subtrees = {Ino(wire::kPauseMarks + 1), wire::kSeventhFormatMark};
+  world_.RunFor(seconds(3));
+  EXPECT_EQ(Write(0), kWaits);
+  EXPECT_EQ(gateway_->Count<wire::Paused>(), 0u);
+  gateway_->confirms = true;
+  for (const size_t links : {1u, 2u}) {
+    EndSession(wire::Farewell::Cause::kElsewhere);
+    EXPECT_EQ(Await(seconds(3)), kWaits);
+    EXPECT_EQ(gateway_->Count<wire::Paused>(), links);
+    EXPECT_EQ(gateway_->applied, 1u);
+  }
+  gateway_->full_subtrees = {wire::kSeventhFormatMark};
+  EXPECT_EQ(Await(seconds(3)), 0);
+}
+
+TEST_F(Mount, CallsFailAndTheStopEndsOnceTheSiteNoLongerServes) {
+  ASSERT_TRUE(Start().ok());
+  gateway_->confirms = false;
+  ASSERT_EQ(Create("new"), 0);
+  gateway_->refusal = {wire::Farewell::Cause::kFenced, "another site has taken over"};
+  EndSession(wire::Farewell::Cause::kElsewhere);
+  ASSERT_EQ(Write(0), kWaits);
+  EXPECT_EQ(Await(2 * options_.denial_timeout), EROFS);
+  EXPECT_EQ(Sync(), EIO);
+  Do([&] { client_->Stop(std::chrono::hours(24), [&](const Status& s) { end_ = s; }); },
+     seconds(1));
+  EXPECT_EQ(end_.value().code(), StatusCode::kDataLoss);
+}
+
 TEST_F(Mount, FailsOnceTheFileSystemIsGone) {
   ASSERT_TRUE(Start().ok());
   EndSession(wire::Farewell::Cause::kNotFound);

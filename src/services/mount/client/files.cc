@@ -354,8 +354,8 @@ void Client::Flush(Request request, HandleId handle, uint64_t lock_owner) {
       if (error == kLacking) return kLacking;
       if (p.handles.FailsClose(*file) || error != 0) return EIO;
     }
-    // Even with scratch data, a program that ends during an outage should hear of a loss.
-    was_away = was_away || !p.link.linked();
+    // Even with scratch data, a program that ends during an outage or a pause should hear of a loss.
+    was_away = was_away || !p.link.linked() || p.journal.paused();
     if (was_away && !p.journal.IsSettled(call, file->last_item)) return kLacking;
     return p.handles.FindSound(handle) == nullptr ? EIO : 0;
   };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "src/base/log.h"
 #include "src/base/mutation.h"
 
 namespace cairn::mount {
@@ -30,6 +31,12 @@ std::set<Ino> Journal::Unconfirmed() const {
 bool Journal::IsLinked(Call& call) {
   if (!link_.linked()) call.Await(awaiting_link_);
   return link_.linked();
+}
+
+bool Journal::IsUnpaused(Call& call) {
+  if (!paused() || MUTATION("mount-change-in-pause")) return true;
+  call.Await(awaiting_end_of_pause_);
+  return false;
 }
 
 bool Journal::HasRoom(Call& call, size_t data_bytes) {
@@ -110,6 +117,7 @@ void Journal::SendSoon() {
 }
 
 bool Journal::OnLinked(uint64_t applied) {
+  confirmed_pause_ = 0;
   if (applied < settled_ - before_session_ || !OnConfirmed(applied)) return false;
   sent_ = settled_;
   calls_.Wake(awaiting_link_);
@@ -120,7 +128,21 @@ bool Journal::OnLinked(uint64_t applied) {
 bool Journal::OnConfirmed(uint64_t number) {
   if (number > last() - before_session_) return false;
   Settle(before_session_ + number);
+  ConfirmPause();
   return true;
+}
+
+void Journal::OnPause(uint64_t number) {
+  if (std::exchange(pause_, number) == number) return;
+  log::Info(paused() ? "changes wait, because the site is about to hand over" : "changes go on");
+  if (!paused()) return calls_.Wake(awaiting_end_of_pause_);
+  SendSoon();
+  ConfirmPause();
+}
+
+void Journal::ConfirmPause() {
+  if (!paused() || (!entries_.empty() && !MUTATION("mount-pause-without-journal"))) return;
+  if (std::exchange(confirmed_pause_, pause_) != pause_) link_.Send(wire::Paused{pause_});
 }
 
 void Journal::Settle(uint64_t number) {

@@ -35,9 +35,11 @@ class Journal {
   bool WasLost(uint64_t number) const;
   // The inodes that unconfirmed items change.
   std::set<Ino> Unconfirmed() const;
+  bool paused() const { return pause_ != 0; }
 
   // These return false if the call has to wait.
   bool IsLinked(Call& call);
+  bool IsUnpaused(Call& call);
   bool HasRoom(Call& call, size_t data_bytes);
   bool IsSettled(Call& call, uint64_t number);
 
@@ -49,6 +51,8 @@ class Journal {
   // Both take the session's numbers, and return false for one that cannot be.
   bool OnLinked(uint64_t applied);
   bool OnConfirmed(uint64_t number);
+  // 0 ends the pause. Neither a new link nor a new session does.
+  void OnPause(uint64_t number);
   // Counts all unconfirmed items as lost, although some may have been applied. Returns how many.
   size_t OnSessionEnded();
 
@@ -63,6 +67,7 @@ class Journal {
   bool Merge(Item& item, const SharedBytes& data);
   void SendWhenDue();
   void Settle(uint64_t number);
+  void ConfirmPause();
 
   Context& context_;
   GatewaySession& link_;
@@ -77,9 +82,12 @@ class Journal {
   std::optional<item::Write> open_write_;  // the last item, if no link has carried it yet
   env::Time due_;                          // for the oldest unsent item
   bool timer_set_ = false;
+  uint64_t pause_ = 0;
+  uint64_t confirmed_pause_ = 0;  // over this link
 
   Waiters awaiting_link_;
   Waiters awaiting_room_;
+  Waiters awaiting_end_of_pause_;
   absl::btree_map<uint64_t, Waiters> awaiting_item_;
   std::vector<std::pair<uint64_t, uint64_t>> lost_;  // first and last
 };

@@ -293,8 +293,9 @@ void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
     case Cause::kNotFound:
       return Fail({StatusCode::kNotFound, farewell.message});
     case Cause::kDenied:
+    case Cause::kFenced:
     case Cause::kVersion:
-      if (started_ && farewell.cause == Cause::kDenied) OnDenial(farewell.message);
+      if (started_ && farewell.cause != Cause::kVersion) OnDenial(farewell);
       if (started_)
         return TryNext({StatusCode::kAborted, farewell.message}, context_.options.silence);
       return Fail({farewell.cause == Cause::kDenied ? StatusCode::kPermissionDenied
@@ -303,12 +304,13 @@ void GatewaySession::OnFarewell(const wire::Farewell& farewell) {
   }
 }
 
-void GatewaySession::OnDenial(const std::string& why) {
+void GatewaySession::OnDenial(const wire::Farewell& farewell) {
   const ClientOptions& options = context_.options;
   lease_until_ = std::min(lease_until_, context_.executor.BootTime());  // no call passes meanwhile
   if (options.new_password) password_ = options.new_password();
   if (!denied_since_) denied_since_ = context_.executor.Now();
-  if (context_.executor.Now() - *denied_since_ >= options.denial_timeout) events_.OnDenied(why);
+  if (context_.executor.Now() - *denied_since_ >= options.denial_timeout)
+    events_.OnDenied(farewell);
 }
 
 void GatewaySession::OnAlive(const wire::Alive& alive) {
@@ -317,6 +319,7 @@ void GatewaySession::OnAlive(const wire::Alive& alive) {
                     "the file system has the format of release 0.3.0; upgrade all members first"},
                    context_.options.silence);
   space_ = alive.space;
+  events_.OnPause(wire::PauseOf(space_));
   // The gateway is there, but the session may have taken locks to release. The next tick asks again.
   if (alive.call == 0 && !HasLease()) keep_alive_ = 0;
   if (alive.call == 0 || alive.call != keep_alive_) return;

@@ -36,8 +36,10 @@ class GatewaySession {
     virtual void OnFlush(uint64_t number) = 0;
     // Requests from Ask get no answer. A new session follows, unless the link is leaving.
     virtual void OnSessionEnded(std::string_view why) = 0;
-    // The user has been refused for long. The link keeps trying, and OnLinked ends this.
-    virtual void OnDenied(std::string_view why) = 0;
+    // Each Alive tells of the pause; 0: there is none. It precedes OnRenewed.
+    virtual void OnPause(uint64_t number) = 0;
+    // The mount has been refused for long. The link keeps trying, and OnLinked ends this.
+    virtual void OnDenied(const wire::Farewell& farewell) = 0;
     // The link has given up.
     virtual void OnFailed(const Status& why) = 0;
     // Whether a lock is wanted.
@@ -115,7 +117,7 @@ class GatewaySession {
   bool OnFrame(wire::Frame& frame, SharedBytes& data);
   bool OnWelcome(const wire::Welcome& welcome);
   void OnFarewell(const wire::Farewell& farewell);
-  void OnDenial(const std::string& why);
+  void OnDenial(const wire::Farewell& farewell);
   void OnAlive(const wire::Alive& alive);
   bool OnAnswerTo(uint64_t call, wire::Frame& frame, SharedBytes& data);
 

@@ -90,6 +90,7 @@ void ClientParts::Drain() {
 }
 
 void ClientParts::LeaveIfDrained() {
+  if (stopped_ && IsFencedOut()) return context.After({}, [this] { FinishStop(); });
   if (!stopped_ || !writing_back_.empty() || journal.settled() < journal.last() ||
       std::exchange(leaving_, true))
     return;
@@ -146,10 +147,18 @@ std::set<Ino> ClientParts::LogUnconfirmed() const {
   return inodes;
 }
 
-void ClientParts::OnDenied(std::string_view why) {
-  if (calls.denied()) return;
-  log::Error("the user is refused; calls get EACCES until that ends", {{"why", why}});
-  calls.SetDenied(true);
+// A reader's only items are file locks, which do not outlive the site.
+void ClientParts::OnPause(uint64_t number) { journal.OnPause(link.read_only() ? 0 : number); }
+
+void ClientParts::OnDenied(const wire::Farewell& farewell) {
+  const bool fenced = farewell.cause == wire::Farewell::Cause::kFenced;
+  const int error = fenced ? EIO : EACCES;
+  if (calls.denial() == error) return;
+  log::Error(fenced ? "the site no longer serves, so calls fail; unmount, and mount the other site"
+                    : "the user is refused; calls get EACCES until that ends",
+             {{"why", farewell.message}});
+  calls.SetDenial(error);
+  LeaveIfDrained();
 }
 
 void ClientParts::Sweep() {
@@ -166,7 +175,7 @@ void ClientParts::Sweep() {
 
 bool ClientParts::OnLinked(uint64_t applied) {
   if (!journal.OnLinked(applied)) return false;
-  calls.SetDenied(false);
+  calls.SetDenial(0);
   locks.OnLinked();
   // The store gives root's unconfirmed files to nobody, so the cache must fetch them again.
   if (!std::exchange(squashed_, link.squashed()) && squashed_) {
@@ -237,7 +246,7 @@ void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
 // ---- For requests ----
 
 int ClientParts::Refusal(Adds adds) const {
-  if (link.read_only()) return EROFS;
+  if (link.read_only() || IsFencedOut()) return EROFS;
   // The owner of a lost file lock may be writing any file under it.
   if (handles.HasLostFileLock() && !MUTATION("mount-write-after-lost-file-lock")) return EIO;
   return adds == Adds::kSomething && quota.DisksAreFull() ? ENOSPC : 0;

@@ -1,6 +1,7 @@
 // ClientParts: puts the parts of a client together, and has what the requests share.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -28,6 +29,8 @@ struct ClientParts final : private GatewaySession::Events, private LockCache::Ev
   void Stop(env::Duration timeout, Client::Done stopped);
   void FinishStop();
 
+  // The site no longer serves, so nothing more can be saved.
+  bool IsFencedOut() const { return calls.denial() == EIO; }
   // The errno with which a change is refused now, or 0.
   int Refusal(Adds adds) const;
   // As Cache::Change, with the checks of Refusal and Quota. Afterwards journal.last() is the item's number.
@@ -81,7 +84,8 @@ struct ClientParts final : private GatewaySession::Events, private LockCache::Ev
   void OnRevoke(const wire::Revoke& revoke) override { locks.OnRevoke(revoke); }
   void OnFlush(uint64_t number) override;
   void OnSessionEnded(std::string_view why) override;
-  void OnDenied(std::string_view why) override;
+  void OnPause(uint64_t number) override;
+  void OnDenied(const wire::Farewell& farewell) override;
   void OnFailed(const Status& why) override;
   bool IsWaiting() const override { return locks.IsWaiting(); }
 

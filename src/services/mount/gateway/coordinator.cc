@@ -8,6 +8,7 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/apply/file_rights.h"
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
 #include "src/objects/ledger/ledger.h"
 #include "src/objects/ledger/placement.h"
@@ -28,6 +29,13 @@ wire::Farewell::Cause CauseOf(const Status& refusal) {
   if (refusal.code() == StatusCode::kNotFound) return kNotFound;
   if (refusal.code() == StatusCode::kPermissionDenied) return kDenied;
   return refusal.code() == StatusCode::kAborted ? kSessionEnded : kElsewhere;
+}
+
+// A hand-over that is still going on may well be taken back, so mounts wait for its end.
+bool HasLeftService(const alarm::Alarms& alarms) {
+  return std::ranges::any_of(alarms.Get(alarm::Type::kFenced), [](const alarm::Alarm& fence) {
+    return apply::SiteRecord::RoleOf(fence.member) != apply::SiteRole::kHandingOver;
+  });
 }
 
 }  // namespace
@@ -253,9 +261,15 @@ void Coordinator::Attach(LinkId id, GroupId group) {
 void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
-  if (!reply.ok()) return Refuse(id, CauseOf(reply.status()), reply.status().message());
   Visitor& visitor = found->second;
   Served& served = served_.at(visitor.group);
+  if (!reply.ok()) {
+    const bool returns = visitor.hello.identity != wire::Identity();
+    const bool fenced = returns && reply.status().code() == StatusCode::kFailedPrecondition &&
+                        HasLeftService(served.group.alarms());
+    return Refuse(id, fenced ? wire::Farewell::Cause::kFenced : CauseOf(reply.status()),
+                  reply.status().message());
+  }
   const SessionId session(WireReader(*reply).Varint());
   const Session& record = served.machine.sessions().at(session);
   const Head& head = served.machine.head();

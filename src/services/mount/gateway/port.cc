@@ -26,7 +26,8 @@ bool IsControlRequest(const wire::Frame& frame) {
          std::holds_alternative<wire::Goodbye>(frame) ||
          std::holds_alternative<wire::Seek>(frame) ||
          std::holds_alternative<wire::Inspect>(frame) ||
-         std::holds_alternative<wire::Flushed>(frame);
+         std::holds_alternative<wire::Flushed>(frame) ||
+         std::holds_alternative<wire::Paused>(frame);
 }
 
 // Its time does not tell where they differ.

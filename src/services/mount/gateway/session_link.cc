@@ -98,7 +98,9 @@ std::vector<Ino> SessionLink::FullSubtrees() const {
   std::vector<Ino> told;
   if (subtree_ == Ino()) told.assign(full.begin(), full.end());
   if (full.contains(subtree_)) told.push_back(subtree_);
-  if (parts_.machine.head().locking_readers) told.push_back(wire::kSeventhFormatMark);
+  const Head& head = parts_.machine.head();
+  if (head.paused_for != 0) told.emplace_back(wire::kPauseMarks + head.pauses);
+  if (head.locking_readers) told.push_back(wire::kSeventhFormatMark);
   return told;
 }
 
@@ -147,7 +149,8 @@ void SessionLink::Serve(const wire::Frame& request, bool stuck) {
                   std::is_same_v<T, wire::Release> || std::is_same_v<T, wire::List> ||
                   std::is_same_v<T, wire::Probe> || std::is_same_v<T, wire::Goodbye> ||
                   std::is_same_v<T, wire::Confirmed> || std::is_same_v<T, wire::Inspect> ||
-                  std::is_same_v<T, wire::Flushed> || std::is_same_v<T, wire::Seek>) {
+                  std::is_same_v<T, wire::Flushed> || std::is_same_v<T, wire::Seek> ||
+                  std::is_same_v<T, wire::Paused>) {
       Do(frame);
     }
   };
@@ -257,6 +260,11 @@ void SessionLink::Do(const wire::Probe& probe) {
 
 void SessionLink::Do(const wire::Goodbye&) { Queue(batches_, {op::Goodbye()}); }
 
+// Without a pause, some member might not know the operation.
+void SessionLink::Do(const wire::Paused& paused) {
+  if (parts_.machine.head().paused_for != 0) Queue(op::Paused{paused.number});
+}
+
 // No mount can send this, but a planted bug of the intake does.
 void SessionLink::Do(const wire::Confirmed& confirmed) {
   confirmed_ = std::max(confirmed_, confirmed.number);
@@ -365,6 +373,8 @@ void SessionLink::OnEvent(const Event& event) {
       return TakeBlocked();
     case Event::Kind::kFlush:
       return AskForJournal();
+    case Event::Kind::kPause:
+      return SendAlive();
     case Event::Kind::kResend:
       return End(Cause::kElsewhere, "changes have waited for a lock, and must be sent again");
   }

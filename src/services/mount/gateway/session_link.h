@@ -106,6 +106,7 @@ class SessionLink {
   void Do(const wire::Goodbye& goodbye);
   void Do(const wire::Confirmed& confirmed);
   void Do(const wire::Seek& seek);
+  void Do(const wire::Paused& paused);
   // Whether the mount may see the inode. A failure of the store also ends the link.
   bool Reaches(Ino ino, uint64_t snapshot);
   std::optional<Inode> FindInode(Ino ino, uint64_t snapshot);

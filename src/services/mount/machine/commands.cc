@@ -18,6 +18,7 @@ void Fields(auto&, Is<Goodbye> auto&) {}
 void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
 void Fields(auto& io, Is<Offer> auto& v) { io(v.directory, v.file); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
+void Fields(auto& io, Is<Paused> auto& v) { io(v.number); }
 
 std::string_view Batch::cipher_head() const {
   uint64_t bytes = kCipherHeadBytes;
@@ -59,6 +60,7 @@ void Fields(auto& io, Is<MakeSubtree> auto& v) {
   io(v.path, v.quota, v.mode, v.uid, v.gid, codec::Fixed(v.time));
 }
 void Fields(auto& io, Is<SetQuota> auto& v) { io(v.path, v.quota); }
+void Fields(auto& io, Is<SetPause> auto& v) { io(v.after, v.order); }
 }  // namespace cmd
 
 namespace {

@@ -21,6 +21,7 @@ namespace cairn::mount {
 inline constexpr std::string_view kStoreKind = "file_system";
 inline constexpr command::Kind kMountCommand{128};
 inline constexpr version::Version kLockingReadersVersion = version::kSeventh;
+inline constexpr version::Version kPauseVersion = version::kSeventh;
 
 // A segment that the file system has claimed in the store `files`.
 struct NewSegment {
@@ -72,11 +73,15 @@ struct Offer {
   Ino directory{};
   Ino file{};
 };
+// All that the mount has accepted is applied, and it accepts no more during the pause with this number.
+struct Paused {
+  uint64_t number = 0;
+};
 
 }  // namespace op
 
 using Op = std::variant<op::Batch, op::LockRequest, op::Release, op::Probe, op::Renew, op::Goodbye,
-                        op::Take, op::Flushed, op::Offer>;
+                        op::Take, op::Flushed, op::Offer, op::Paused>;
 
 namespace cmd {
 
@@ -243,6 +248,15 @@ struct SetQuota {
   uint64_t quota = 0;
 };
 
+// ---- Sites
+
+// Sets Head::paused_for, and raises Head::pauses. It does nothing unless that is still `after`. It needs
+// kPauseVersion.
+struct SetPause {
+  uint64_t after = 0;
+  uint64_t order = 0;
+};
+
 }  // namespace cmd
 
 // A command's number in the log is its place here, and so is an Op's. New ones go to the end.
@@ -250,7 +264,7 @@ using Command =
     std::variant<cmd::Open, cmd::Suspend, cmd::Announce, cmd::Attach, cmd::Step, cmd::Evict,
                  cmd::Sweep, cmd::Forget, cmd::Reap, cmd::Relocate, cmd::Upgrade, cmd::Flush,
                  cmd::TakeSnapshot, cmd::RemoveSnapshot, cmd::SetSchedule, cmd::Prune, cmd::Fill,
-                 cmd::MakeSubtree, cmd::SetQuota>;
+                 cmd::MakeSubtree, cmd::SetQuota, cmd::SetPause>;
 
 // For Replica::Propose.
 std::string EncodeCommand(const Command& command);

@@ -157,6 +157,7 @@ Result<std::string> Machine::Do(const cmd::Open& open) {
   while (!sessions().empty()) tables_.locks.End(sessions().begin()->first);
   now.cluster = open.cluster;
   now.life = open.life;
+  now.paused_for = 0;  // the last backup of a hand-over is made in its pause
   // The store `files` may be older than this one. It must not give out the number of a dead segment
   // again, because the cleaner would give the new one back.
   now.floor = std::max(now.floor, now.last_segment);
@@ -300,6 +301,16 @@ Result<std::string> Machine::Do(const cmd::MakeSubtree& make) {
 
 Result<std::string> Machine::Do(const cmd::SetQuota& set) {
   if (Status s = SetSubtreeQuota(tables_, set); !s.ok()) return s;
+  return std::string();
+}
+
+Result<std::string> Machine::Do(const cmd::SetPause& set) {
+  Head& now = tables_.metadata.head();
+  if (set.after != now.pauses) return std::string();
+  ++now.pauses;
+  now.paused_for = set.order;
+  for (const auto& [id, session] : sessions())
+    tables_.metadata.events().push_back({Event::Kind::kPause, id});
   return std::string();
 }
 

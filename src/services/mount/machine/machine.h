@@ -77,6 +77,7 @@ class Machine final : public apply::KindApplier {
   Result<std::string> Do(const cmd::Fill& fill);
   Result<std::string> Do(const cmd::MakeSubtree& make);
   Result<std::string> Do(const cmd::SetQuota& set);
+  Result<std::string> Do(const cmd::SetPause& set);
 
   bool IsRevoked(const Session& session) const;
 

@@ -57,8 +57,8 @@ class MachineTest : public testing::Test {
     });
   }
   void Hear(const Event& event) {
-    const char* const kinds[] = {"",         "granted", "gone",    "revoke", "",
-                                 "too late", "ended",   "blocked", "resend", "flush"};
+    const char* const kinds[] = {"",      "granted", "gone",   "revoke", "",     "too late",
+                                 "ended", "blocked", "resend", "flush",  "pause"};
     const char* const modes[] = {"", " pin", " shared", " exclusive"};
     const std::string kind = kinds[static_cast<size_t>(event.kind)];
     if (event.kind == Event::Kind::kGranted) grants_[event.session] = event.grant;

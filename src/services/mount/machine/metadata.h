@@ -26,6 +26,7 @@ struct Event {
     kBlocked,     // its request for `lock` is next, and needs an op::Take
     kResend,      // a batch has stopped at a taken lock, and the wait for that is over
     kFlush,       // a snapshot waits for its journal
+    kPause,       // a pause has begun or ended
   };
   Kind kind = Kind::kStep;
   SessionId session{};

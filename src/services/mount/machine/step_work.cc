@@ -228,6 +228,12 @@ bool StepWork::Do(const op::Flushed& flushed) {
   return true;
 }
 
+bool StepWork::Do(const op::Paused& paused) {
+  if (paused.number == tables_.metadata.head().pauses)
+    tables_.metadata.ChangeSession(step_.session).paused = paused.number;
+  return true;
+}
+
 bool StepWork::Do(const op::Offer& offer) {
   tables_.locks.Offer(offer);
   return true;

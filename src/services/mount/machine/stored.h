@@ -59,6 +59,8 @@ struct Head {
   // For each ended session that has left TakenLock records, the key at which cmd::Reap goes on.
   std::vector<std::string> abandoned{};
   bool locking_readers = false;  // the rules of kLockingReadersVersion apply: see cmd::Upgrade
+  uint64_t pauses = 0;           // counts cmd::SetPause, so it numbers the present pause
+  uint64_t paused_for = 0;       // the SiteRecord::order of a hand-over; 0: mounts take changes
 
   bool upgraded() const { return counted > 0; }
   bool incomplete() const { return life == 0 && upgraded(); }  // see cmd::Fill
@@ -67,12 +69,13 @@ struct Head {
 };
 void Fields(auto& io, Is<Head> auto& v) {
   io(v.cluster, v.life, v.last_session, v.last_number, v.last_segment, v.floor, v.swept, v.counts);
-  const bool snapshots = v.flushes > 0 || v.counts.held_bytes > 0;
-  io.Tail(v.upgraded() || snapshots, v.counted, v.record_bytes);
-  io.Tail(snapshots || v.merges, v.flushes, v.counts.held_bytes);
-  io.Tail(v.merges, v.merges);
-  io.Tail(!v.abandoned.empty() || v.locking_readers, v.abandoned);
-  io.Tail(v.locking_readers, v.locking_readers);
+  const bool snapshots = v.flushes > 0 || v.counts.held_bytes > 0, paused = v.pauses > 0;
+  io.Tail(v.upgraded() || snapshots || paused, v.counted, v.record_bytes);
+  io.Tail(snapshots || v.merges || paused, v.flushes, v.counts.held_bytes);
+  io.Tail(v.merges || paused, v.merges);
+  io.Tail(!v.abandoned.empty() || v.locking_readers || paused, v.abandoned);
+  io.Tail(v.locking_readers || paused, v.locking_readers);
+  io.Tail(paused, v.pauses, v.paused_for);
 }
 
 // What an inode's records count towards the quota. A directory pays for its names.
@@ -124,6 +127,7 @@ struct Session {
   // Its journal has locked these files, and another mount had a conflicting file lock meanwhile.
   std::vector<Ino> overridden{};
   uint64_t snapshot = 0;  // that it has mounted; 0: the live tree
+  uint64_t paused = 0;    // the last pause that it has confirmed
 
   bool Reaches(const Inode& inode) const { return subtree == Ino() || subtree == inode.subtree; }
   // No mount has it: see Locks::OperatorSession.
@@ -132,13 +136,14 @@ struct Session {
 void Fields(auto& io, Is<Session> auto& v) {
   io(v.user, v.host, v.lease_seconds, v.read_only, v.lapsed, v.evicted, v.link, v.step, v.applied,
      v.last_ino);
-  const bool sixth = !v.overridden.empty() || v.snapshot != 0;
+  const bool sixth = !v.overridden.empty() || v.snapshot != 0 || v.paused != 0;
   const bool narrow = v.root != kRootIno || !v.right.empty() || v.squashed || sixth;
   io.Tail(v.taken > 0 || v.returning || v.flushed > 0 || narrow, v.taken, v.returning, v.awaited);
   io.Tail(v.flushed > 0 || narrow, v.flushed);
   io.Tail(narrow, v.root, v.subtree, v.right, v.squashed);
   io.Tail(sixth, v.overridden);
-  io.Tail(v.snapshot != 0, v.snapshot);
+  io.Tail(v.snapshot != 0 || v.paused != 0, v.snapshot);
+  io.Tail(v.paused != 0, v.paused);
 }
 
 // A lock that was taken from a session while its mount could not be asked. The record goes when the

@@ -58,6 +58,7 @@ void Fields(auto& io, Is<Read> auto& v) {
 void Fields(auto& io, Is<Inspect> auto& v) { io(v.call, v.snapshot, v.ino); }
 void Fields(auto& io, Is<Seek> auto& v) { io(v.call, v.snapshot, v.ino, v.offset, v.hole); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
+void Fields(auto& io, Is<Paused> auto& v) { io(v.number); }
 
 void Fields(auto& io, Is<Welcome> auto& v) {
   io(v.identity, v.session, v.applied, v.lease_ms, v.read_only, v.ticket);
@@ -118,7 +119,7 @@ bool IsSound(const Read& read) {
   return read.length >= 1 && read.length <= kMaxDataBytes &&
          read.offset <= kMaxFileBytes - read.length;
 }
-bool IsSound(const Farewell& farewell) { return farewell.cause <= Farewell::Cause::kSessionEnded; }
+bool IsSound(const Farewell& farewell) { return farewell.cause <= Farewell::Cause::kFenced; }
 bool IsSound(const Granted& granted) {
   return IsSound(granted.id, granted.mode, LockMode::kShared, LockMode::kExclusive);
 }

@@ -87,6 +87,16 @@ inline constexpr Ino kSeventhFormatMark{UINT64_MAX};
 inline bool HasSeventhFormat(const Space& space) {
   return !space.full_subtrees.empty() && space.full_subtrees.back() == kSeventhFormatMark;
 }
+// Before that mark, this plus the number of a pause tells the mount to let changes wait, until an Alive
+// lacks it. Answer: Paused. No inode has such a number.
+inline constexpr uint64_t kPauseMarks = uint64_t{1} << 63;
+// 0: there is none.
+inline uint64_t PauseOf(const Space& space) {
+  for (const Ino mark : space.full_subtrees) {
+    if (mark.value > kPauseMarks && mark != kSeventhFormatMark) return mark.value - kPauseMarks;
+  }
+  return 0;
+}
 
 // ---- From the mount
 
@@ -196,6 +206,11 @@ struct Flushed {
   uint64_t number = 0;
 };
 
+// The journal is empty, and stays so during this pause. A mount repeats it on each link.
+struct Paused {
+  uint64_t number = 0;
+};
+
 // Looks for the next hole, or the next data. Only whole blocks of 4 KiB count as holes. Answer: Sought.
 struct Seek {
   uint64_t call = 0;
@@ -229,6 +244,7 @@ struct Farewell {
     kDenied = 2,     // the user, the password or the permissions
     kVersion = 3,
     kSessionEnded = 4,  // or evicted; no further item of it is applied
+    kFenced = 5,        // the site has handed over, or is superseded; only for a mount that returns
   };
   Cause cause = Cause::kElsewhere;
   std::string message{};  // for people: why, and what to do
@@ -313,7 +329,7 @@ struct Sought {
 using Frame =
     std::variant<Hello, Join, KeepAlive, LockRequest, Release, List, Probe, Goodbye, Change, Read,
                  Welcome, Farewell, Alive, Granted, Revoke, Released, Listed, Probed, Confirmed,
-                 Data, Inspect, Flushed, Inspected, Flush, Seek, Sought>;
+                 Data, Inspect, Flushed, Inspected, Flush, Seek, Sought, Paused>;
 
 // A frame is a head, its fields, and its file data.
 inline constexpr size_t kHeadBytes = 8;

@@ -38,6 +38,7 @@ inline std::vector<Frame> SampleFrames() {
       Flush{3},
       Seek{9, 2, Ino(7), 100, true},
       Sought{9, 4096, true, false, 5},
+      Paused{3},
       Granted{.id = of_file_locks, .grant = 2, .file_locks = {{SessionId(3), 4, 5}}},
       Granted{.id = content, .gone = true}};
 }
