@@ -13,6 +13,7 @@
 #include "src/objects/node/store_kind.h"
 #include "src/services/mount/cleaner/fsck.h"
 #include "src/services/mount/cleaner/tenancy.h"
+#include "src/services/mount/machine/pause.h"
 #include "src/services/mount/wiring/hosted_mounts.h"
 
 namespace cairn::sim::fs {
@@ -63,6 +64,7 @@ class MountRun final : public bucket::StoreRun {
                   "lost sessions",
                   "merged changes",
                   "outages",
+                  "pauses",
                   "replayed changes",
                   "reported losses",
                   "resolved handles",
@@ -138,6 +140,7 @@ class MountRun final : public bucket::StoreRun {
         if (session.taken == 0) tree_.OnBack(id);
       }
       NoteSnapshots(i);
+      CheckPause(machine);
     }
   }
 
@@ -299,6 +302,55 @@ class MountRun final : public bucket::StoreRun {
     return true;
   }
 
+  // ---- The pause before a hand-over
+
+  // The fence may follow a confirmation at once. So no change of that mount may be applied later,
+  // and none that it has accepted may be lost.
+  void CheckPause(const mount::Machine& machine) {
+    const mount::Head& head = machine.head();
+    for (const auto& [id, session] : machine.sessions()) {
+      if (head.paused_for == 0 || session.paused != head.pauses) continue;
+      tree_.Promise(tree_.LastOf(id));
+      const auto confirmed = confirmed_.try_emplace({id, head.pauses}, session.applied).first;
+      if (confirmed->second != session.applied)
+        violations_.Report("pause", fmt::format("session {} saves after its pause", id.value));
+    }
+  }
+
+  // Waits until each mount has confirmed. With `order` 0, it lifts the pause.
+  bool SetPause(uint64_t after, uint64_t order) {
+    const auto is_quiet = [&] {
+      const size_t i = random_.Below(options_.members);
+      if (Copy(i) == nullptr) return false;
+      const mount::Machine& machine = MachineOf(i);
+      if (machine.head().pauses > after) return mount::DescribeUnpaused(machine, "").empty();
+      InNextStorm([=, this] { Propose(i, mount::cmd::SetPause{after, order}); });
+      return false;
+    };
+    return Poll(patience(), is_quiet) || Stalls("liveness", "a pause does not begin or end");
+  }
+
+  // Programs work on new mounts. The second attaches during the pause, and the first loses its link.
+  void PausePhase() {
+    Computer& early = AddComputer(settings_.programs);
+    if (!AwaitIdle()) return;
+    early.Work();
+    Wait(settings_.habits.period);
+    if (!SetPause(0, 1)) return;
+    Computer& late = AddComputer(settings_.programs);
+    late.Start();
+    if (!Poll(patience(), [&] { return late.idle(); }) && !ReportWaiting()) return;
+    late.Work();
+    if (options_.AnyFault()) ResetConnections(early.host());
+    Wait(settings_.habits.period + kStorm);
+    if (!SetPause(1, 0)) return;
+    Wait(settings_.habits.period);
+    if (!SetPause(2, 2) || !SetPause(3, 0)) return;
+    counts_["pauses"] += 2;
+    for (Computer& computer : computers_) computer.StopPrograms();
+    AwaitIdle();
+  }
+
   // ---- The phases
 
   bool Create() {
@@ -379,6 +431,7 @@ class MountRun final : public bucket::StoreRun {
     if (BreakLink() && ProgressPhase() && SurveyPhase() && MendLink() && LoseRevocation() &&
         ReadAllSnapshots())
       RestPhase();
+    if (violations_.empty() && rested_) PausePhase();
   }
 
   // A mount adds to the counts when it ends.
@@ -554,7 +607,7 @@ class MountRun final : public bucket::StoreRun {
       unfinished = Unfinished(*counts);
       return unfinished.empty();
     };
-    if (!Poll(patience() / 2, rests)) Stalls("rest", unfinished);
+    rested_ = Poll(patience() / 2, rests) || Stalls("rest", unfinished);
     const auto is_repaired = [](const bucket::Records& records) {
       return std::ranges::all_of(records.LiveBlocks(), [&](const auto& live) {
         return objects::GoodCopies(records.extents.at(live.first)) > 0;
@@ -769,6 +822,8 @@ class MountRun final : public bucket::StoreRun {
   std::set<SessionId> evicted_;  // on purpose
   std::map<uint64_t, ExpectedSnapshot> snapshots_;
   uint64_t snapshots_named_ = 0;
+  std::map<std::pair<SessionId, uint64_t>, uint64_t> confirmed_;  // the items at each pause
+  bool rested_ = false;
   std::deque<Computer> computers_;
 };
 

@@ -11,6 +11,7 @@ namespace {
 constexpr base::MutationInfo kMutations[] = {
     {"mount-ancestors-unlocked", "a directory moves without a look at its target's ancestors"},
     {"mount-blind-relocate", "the cleaner's copy replaces bytes that were written meanwhile"},
+    {"mount-change-in-pause", "a mount takes a change after it has confirmed a pause"},
     {"mount-early-release", "a lock is released before the items that used it are applied"},
     {"mount-exit-forgets-loss", "a mount ends well although it has lost changes earlier"},
     {"mount-floor-ignored", "an item names a segment that the cleaner has given back"},
@@ -25,6 +26,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-loss-only-of-own-file", "fsync succeeds although a change of another file was lost"},
     {"mount-no-grace", "the first mount after an outage takes the locks of the others"},
     {"mount-old-release-accepted", "a release ends a later grant of the lock"},
+    {"mount-pause-without-journal", "a mount confirms a pause before its changes are saved"},
     {"mount-pin-ignored", "an unlinked file is deleted while it is open elsewhere"},
     {"mount-prune-forgets-older-snapshot", "a removed snapshot takes an older one's records along"},
     {"mount-read-overtakes-write", "a page that is read during a write keeps its old bytes"},
