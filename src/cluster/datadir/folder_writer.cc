@@ -12,11 +12,25 @@
 #include "src/raft/conf_change/conf_change.h"
 #include "src/replication/replica/command_tag.h"
 #include "src/replication/wal/segment_files.h"
+#include "src/store/auth/records.h"
+#include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/tables/table_files.h"
 
 namespace cairn::datadir {
 namespace {
+
+// The other stores of a new history have no copy of the cluster's users yet. Only the catalog keeps
+// them from serving everybody while the default store does not work.
+Status NoteWhetherClosed(FolderWriter& writer, placement::StoreMap* map) {
+  const auto first = writer.OpenStore(kFirstGroup);
+  if (!first.ok()) return first.status();
+  std::string value;
+  const Result<bool> closed = (*first)->Get(
+      mvcc::Family::kSystem, mvcc::kSystemRecordPrefix + std::string(auth::kClosedKey), &value);
+  if (closed.ok() && *closed) map->SetClosed(true);
+  return closed.status();
+}
 
 Status Occupied(const std::string& folder) {
   return {StatusCode::kFailedPrecondition,
@@ -184,6 +198,10 @@ Result<std::unique_ptr<mvcc::SortedFiles>> FolderWriter::OpenStore(GroupId group
 // ---- Steps 4 to 8
 
 env::Routine<Status> FolderWriter::Finish(const FolderPlan& plan) {
+  std::optional<member::Catalog> catalog = plan.catalog;
+  if (catalog && unsynced_.contains(StoreFolder(folder_, kFirstGroup))) {
+    if (Status s = NoteWhetherClosed(*this, &catalog->map); !s.ok()) co_return s;
+  }
   if (Status s = SyncStores(); !s.ok()) co_return s;
   if (Status s = WriteIds(plan); !s.ok()) co_return s;
   if (Status s = WriteLineage(plan); !s.ok() || plan.logs.empty()) co_return s;
@@ -191,8 +209,8 @@ env::Routine<Status> FolderWriter::Finish(const FolderPlan& plan) {
   if (!written.ok()) co_return written;
   if (Status s = plan.check_log ? plan.check_log() : OkStatus(); !s.ok()) co_return s;
   if (Status s = UpgradeLog(); !s.ok()) co_return s;
-  if (plan.catalog) {
-    if (Status s = member::WriteCatalog(files_, GroupsFolder(folder_), *plan.catalog); !s.ok())
+  if (catalog) {
+    if (Status s = member::WriteCatalog(files_, GroupsFolder(folder_), *catalog); !s.ok())
       co_return s;
   }
   co_return Complete(plan);

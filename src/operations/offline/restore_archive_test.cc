@@ -11,6 +11,7 @@
 
 #include "src/cluster/archive/archive_harness.h"
 #include "src/cluster/datadir/folder_members_harness.h"
+#include "src/store/auth/records.h"
 
 namespace cairn::offline::restore_archive_test {
 namespace {
@@ -128,6 +129,25 @@ TEST_F(LoneRestoreArchiveTest, OneStoreBecomesTheDefaultStore) {
   ASSERT_TRUE(Until([&] { return Leads(0); }));
   EXPECT_EQ(members_[0]->store().stats().keys, 30);
   EXPECT_TRUE(processes_[0]->stores().all().empty());
+}
+
+TEST_F(LoneRestoreArchiveTest, TheStoresKnowOfAClosedClusterWithoutTheDefaultStore) {
+  for (const bool closed : {false, true}) {
+    mvcc::StoreHarness first(1), other(1);
+    mvcc::WriteTxn& txn = first.store().Begin(first.next());
+    if (closed) txn.SetSystem(auth::kClosedKey, {});
+    txn.Commit();
+    const std::string saved =
+        archive::ArchiveOf({{.name = "default", .pieces = archive::PiecesOf(first)},
+                            {.name = "other", .pieces = archive::PiecesOf(other)}});
+    ASSERT_EQ(RestoreIn(0, saved).status(), OkStatus());
+    Use(0, [&](env::sim::Process& process) {
+      const auto catalog = member::ReadCatalog(process.env().files, datadir::GroupsFolder(folder_));
+      ASSERT_EQ(catalog.status(), OkStatus());
+      EXPECT_EQ(catalog->map.closed(), closed);
+    });
+    RemoveMember(0);
+  }
 }
 
 TEST_F(LoneRestoreArchiveTest, APipeThatEndsEarlyLeavesNothing) {
