@@ -4,6 +4,7 @@
 
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/ledger/list_table.h"
 
 namespace cairn::objects {
 namespace {
@@ -24,7 +25,24 @@ Status BadFollowedRecord() {
           "the records of the backup's store `files` do not fit together"};
 }
 
-// All that describes lists and the trash. The rest counts disks and copies.
+// A record that is absent counts as empty.
+bool ParseFollowed(const std::map<std::string, std::string>& records, std::string_view name,
+                   google::protobuf::MessageLite* record) {
+  const auto found = records.find(std::string(name));
+  return found == records.end() || ParseRecord(found->second, record);
+}
+
+// No store of the backup names a list before this position. Its file systems may name later ones,
+// because they were saved before `files`. Those of a frozen store may name any.
+uint64_t OldTrashEnd(const pb::LedgerState& state, const follow::Finish& finish) {
+  if (state.cluster() == 0 || (finish.cluster != 0 && IsFrozen(state, ClusterId(finish.cluster))))
+    return state.trash_begin();
+  const auto own = std::ranges::find(state.holds(), finish.hold, &pb::BackupHold::id);
+  return own != state.holds().end() ? own->trash_from() : UnheldTrashEnd(state);
+}
+
+// All that describes lists and the trash. The rest counts disks and copies. Holds stay behind, because
+// their backups read the other site's disks.
 void TakeState(const pb::LedgerState& from, pb::LedgerState* to) {
   to->set_last_id(std::max(to->last_id(), from.last_id()));
   to->set_encrypted_from(from.encrypted_from());
@@ -34,7 +52,7 @@ void TakeState(const pb::LedgerState& from, pb::LedgerState* to) {
   to->set_dropped_bytes(from.dropped_bytes());
   to->set_purged_bytes(from.purged_bytes());
   to->set_named_bytes(from.named_bytes());
-  *to->mutable_holds() = from.holds();
+  to->clear_holds();
   to->set_unheld_begin(from.unheld_begin());
   to->set_unheld_end(from.unheld_end());
   to->set_unheld_purged_slices(from.unheld_purged_slices());
@@ -56,7 +74,7 @@ std::optional<follow::Record> follow::Read(const mvcc::Store& files) {
 bool follow::TakesKey(std::string_view key) {
   if (!key.starts_with('L')) return !key.empty();
   return key.size() >= kExtentKeyBytes &&
-         std::string_view("ehnoprt").find(key[1]) != std::string_view::npos;
+         std::string_view("aehnoprt").find(key[1]) != std::string_view::npos;
 }
 
 bool follow::TakesRecord(std::string_view name) {
@@ -172,14 +190,17 @@ Status Following::PutExtent(const std::string& key, std::string_view value) {
 }
 
 // Once its session has released an extent, a new slice only copies a live one. So the copies here
-// have its blocks, unless this cluster's own history has freed them.
+// have its blocks, unless this cluster's own history has freed them, or their list was set aside.
 Status Following::PutReference(const std::string& key, std::string_view value) {
   pb::Reference theirs, own;
   if (key.size() != kReferenceKeyBytes || !ParseRecord(value, &theirs)) return BadFollowedRecord();
   const uint64_t number = LedgerKey::FirstNumber(key);
   const pb::ExtentRecord* extent = extents_.Find(number);
   if (extent == nullptr) return BadFollowedRecord();
-  const bool may_lack = extent->grows() || record_->old_revision != 0;
+  const bool replaces = record_->old_revision != 0;
+  if (!replaces && txn_.Records::Get(AsideKey(key), &own)) return OkStatus();
+  const bool may_lack =
+      extent->grows() || replaces || (!extent->copies().empty() && HasSetAside(number));
   const bool known = txn_.Records::Get(key, &own);
   if (!known) extents_.AddReference(number);
   const bool same = known && own.offset() == theirs.offset() && own.length() == theirs.length();
@@ -188,13 +209,19 @@ Status Following::PutReference(const std::string& key, std::string_view value) {
   return OkStatus();
 }
 
+bool Following::HasSetAside(uint64_t extent) {
+  const std::string from = AsideKey(LedgerKey::Reference(extent, 0, 0).view());
+  const std::string to = AsideKey(LedgerKey::Reference(extent + 1, 0, 0).view());
+  return !FirstKeys(from, to, 1).empty();
+}
+
 void Following::Remove(const std::string& key) {
   if (key.starts_with("Le")) return;
   if (key.starts_with("Lh")) ReleaseOwnExtent(key);
-  pb::Reference reference;
-  if (key.starts_with("Lr") && txn_.Records::Get(key, &reference))
-    extents_.RemoveReference(LedgerKey::FirstNumber(key));
-  txn_.Records::Delete(key);
+  const bool existed = txn_.Records::Delete(key);
+  if (!key.starts_with("Lr")) return;
+  if (existed) return extents_.RemoveReference(LedgerKey::FirstNumber(key));
+  txn_.Records::Delete(AsideKey(key));
 }
 
 // This cluster's writers may have held extents before it began to follow.
@@ -245,27 +272,40 @@ bool Following::MaybeDoDeferred() {
   return !keys.empty();
 }
 
+bool Following::MaybeSetAside(uint64_t trash_begin, uint64_t end) {
+  record_->aside_end = std::max(record_->aside_end, trash_begin);
+  ListTable lists(txn_, extents_);
+  size_t work = 0;
+  while (record_->aside_end < end && work < kDeferredAtOnce && !txn_.failed())
+    work += lists.SetAsideStep(&record_->aside_end, &record_->aside_slices);
+  return work > 0;
+}
+
 Result<std::string> Following::Do(const follow::Finish& finish) {
   if (Status s = CheckTurn(finish.turn); !s.ok()) return s;
+  pb::LedgerState state;
+  if (!ParseFollowed(finish.records, kLedgerStateRecord, &state)) return BadFollowedRecord();
+  const uint64_t old_end = std::max(OldTrashEnd(state, finish), state.trash_begin());
+  if (old_end < record_->aside_end) {
+    return Status(StatusCode::kFailedPrecondition, Reason::kOther,
+                  "the backup needs trash that an earlier one did not");
+  }
   if (record_->sweep_from) {
     Sweep();
     return std::string("more");
   }
-  if (MaybeDoDeferred()) return std::string("more");
-  if (Status s = TakeRecords(finish.records); !s.ok()) return s;
+  if (MaybeDoDeferred() || MaybeSetAside(state.trash_begin(), old_end)) return std::string("more");
+  if (Status s = TakeRecords(finish.records, state); !s.ok()) return s;
   std::string reached = std::move(record_->target);
   record_.emplace().applied = std::move(reached);
+  record_->aside_end = old_end;
   return std::string();
 }
 
-Status Following::TakeRecords(const std::map<std::string, std::string>& records) {
-  const auto parse = [&](std::string_view name, google::protobuf::MessageLite* record) {
-    const auto found = records.find(std::string(name));
-    return found == records.end() || ParseRecord(found->second, record);
-  };
-  pb::LedgerState state;
+Status Following::TakeRecords(const std::map<std::string, std::string>& records,
+                              const pb::LedgerState& state) {
   pb::WrappedKeys keys;
-  if (!parse(kLedgerStateRecord, &state) || !parse(kLedgerKeysRecord, &keys) ||
+  if (!ParseFollowed(records, kLedgerKeysRecord, &keys) ||
       keys.keys().empty() != (state.encrypted_from() == 0))
     return BadFollowedRecord();
   TakeState(state, &txn_.ChangeState());

@@ -6,6 +6,10 @@
 //
 // One *turn* leads from one backup to another, in many entries. The collector goes on meanwhile, so
 // a turn first adds all references, and only then removes any.
+//
+// A backup may lack the blocks of the trash from before its hold. So a turn ends by setting those
+// references *aside*: they keep no block any more, and nobody asks for one. If the followed site names
+// such a block again, its extent is refilled.
 #pragma once
 
 #include <cstdint>
@@ -41,9 +45,13 @@ struct Record {
   int64_t old_revision = 0;
   std::optional<std::string> sweep_from;  // none: no such key is left
   bool sealed = false;
+  // The trash is set aside up to this position, and so are these slices of the list there.
+  uint64_t aside_end = 0;
+  uint32_t aside_slices = 0;
 };
 void Fields(auto& io, Is<Record> auto& v) {
-  io(v.applied, v.target, codec::Fixed(v.turn), v.last_key, v.old_revision, v.sweep_from, v.sealed);
+  io(v.applied, v.target, codec::Fixed(v.turn), v.last_key, v.old_revision, v.sweep_from, v.sealed,
+     v.aside_end, v.aside_slices);
 }
 
 // Begins a turn, or takes over the same one. Without `from`, it replaces everything. The reply is the
@@ -62,12 +70,17 @@ struct Keys {
 void Fields(auto& io, Is<Keys> auto& v) { io(codec::Fixed(v.turn), v.changes); }
 
 // Does some of the removals. Repeat it until the reply is empty: the turn has then ended, and the store
-// has these system records.
+// has these system records. FailedPrecondition: the backup needs trash that an earlier turn has set
+// aside, so the next turn must replace everything.
 struct Finish {
   uint64_t turn = 0;
   std::map<std::string, std::string> records;
+  uint64_t hold = 0;     // the backup's; if the records lack it, their oldest hold counts
+  uint64_t cluster = 0;  // that has made the backup; 0: unknown
 };
-void Fields(auto& io, Is<Finish> auto& v) { io(codec::Fixed(v.turn), v.records); }
+void Fields(auto& io, Is<Finish> auto& v) {
+  io(codec::Fixed(v.turn), v.records, codec::Fixed(v.hold), codec::Fixed(v.cluster));
+}
 
 // From now on no command changes the ledger, so all replicas keep the same keys.
 struct Seal {
@@ -119,12 +132,15 @@ class Following {
   Status Put(const std::string& key, std::string_view value);
   Status PutExtent(const std::string& key, std::string_view value);
   Status PutReference(const std::string& key, std::string_view value);
+  bool HasSetAside(uint64_t extent);
   void Remove(const std::string& key);
   void ReleaseOwnExtent(const std::string& holding);
   std::vector<Found> FirstKeys(std::string_view from, std::string_view to, size_t count);
   void Sweep();
   bool MaybeDoDeferred();
-  Status TakeRecords(const std::map<std::string, std::string>& records);
+  bool MaybeSetAside(uint64_t trash_begin, uint64_t end);
+  Status TakeRecords(const std::map<std::string, std::string>& records,
+                     const pb::LedgerState& state);
 
   mvcc::Store& store_;
   LedgerTxn& txn_;

@@ -12,7 +12,7 @@ class FollowingTest : public ::testing::Test {
  protected:
   static Keys KeysOf(LedgerHarness& ledger) {
     Keys keys;
-    for (const char table : std::string("ehnoprt")) keys.merge(ledger.Table(table));
+    for (const char table : std::string("aehnoprt")) keys.merge(ledger.Table(table));
     return keys;
   }
   Result<std::string> Send(const follow::Command& step) {
@@ -33,14 +33,36 @@ class FollowingTest : public ::testing::Test {
     sent_ = now;
     return turns_;
   }
-  void Finish(uint64_t turn) {
-    const follow::Finish finish{
-        turn, {{std::string(kLedgerStateRecord), source_.state().SerializeAsString()}}};
-    while (!Send(finish)->empty()) {
+  follow::Finish FinishOf(uint64_t turn, uint64_t hold) {
+    return {turn,
+            {{std::string(kLedgerStateRecord), source_.state().SerializeAsString()}},
+            hold,
+            maker_.value};
+  }
+  void Finish(uint64_t turn, uint64_t hold = 0) {
+    while (!Send(FinishOf(turn, hold))->empty()) {
     }
     standby_.CheckAccounting();
-    for (const char table : std::string("noprt"))
+    for (const char table : std::string("nopt"))
       EXPECT_EQ(standby_.Table(table), source_.Table(table));
+    EXPECT_EQ(ReferencesOf(standby_), ReferencesOf(source_));
+  }
+  // With those that are set aside.
+  static Keys ReferencesOf(LedgerHarness& ledger) {
+    Keys keys = ledger.Table('r');
+    for (const auto& [key, value] : ledger.Table('a'))
+      EXPECT_TRUE(keys.emplace("Lr" + key.substr(2), value).second);
+    return keys;
+  }
+  void Hold(uint64_t id) {
+    pb::LedgerCommand command;
+    command.mutable_hold()->set_id(id);
+    command.mutable_hold()->set_until_ms(1000);
+    source_.Must(command);
+  }
+  void Promote() {
+    ASSERT_TRUE(Send(follow::Seal{std::to_string(turns_)}).ok());
+    ASSERT_TRUE(Send(follow::End{}).ok());
   }
 
   void Refill(ExtentId extent, uint64_t disk) {
@@ -59,6 +81,10 @@ class FollowingTest : public ::testing::Test {
   uint32_t Good(ExtentId extent) { return GoodCopies(standby_.Extent(extent)); }
   static void Delete(LedgerHarness& ledger, const pb::SliceList& list) {
     ledger.Drop(list);
+    Purge(ledger);
+  }
+  // One command's worth.
+  static void Purge(LedgerHarness& ledger) {
     pb::LedgerCommand purge;
     purge.mutable_purge()->set_cluster(LedgerHarness::kCluster.value);
     purge.mutable_purge()->set_trash_end(UINT64_MAX);
@@ -71,6 +97,7 @@ class FollowingTest : public ::testing::Test {
   const pb::SliceList first_ = *source_.Name(session_, {made_.Blocks(0, 2)});
   Keys sent_;
   uint64_t turns_ = 0;
+  ClusterId maker_ = LedgerHarness::kCluster;  // of the backups
 };
 
 TEST_F(FollowingTest, AnExtentIsRefilledAgainOnlyWhileItGrows) {
@@ -143,6 +170,72 @@ TEST_F(FollowingTest, AnotherMemberGoesOnWithATurnOrReplacesEverything) {
   ASSERT_TRUE(source_.Name(session_, {made_.Blocks(3, 4)}).ok());
   Finish(Feed(/*all=*/true));
   EXPECT_TRUE(standby_.Table('f').empty());
+}
+
+TEST_F(FollowingTest, NoBytesAreAskedForTheTrashFromBeforeTheBackupsHold) {
+  const LedgerHarness::Made later = source_.Create(session_);
+  const pb::SliceList held = *source_.Name(session_, {later.Blocks(0, 1)});
+  Hold(1);
+  source_.Drop(first_);
+  Hold(2);
+  source_.Drop(held);
+  Hold(3);
+  Finish(Feed(/*all=*/true), /*hold=*/2);
+  EXPECT_TRUE(IsDead(standby_.Extent(made_.id)));
+  EXPECT_EQ(standby_.Extent(later.id).references(), 1u) << "a saved file system may name it";
+  EXPECT_EQ(standby_.state().extents(0), 1u);
+  Finish(Feed(), /*hold=*/3);
+  EXPECT_EQ(standby_.state().extents(0), 0u);
+
+  EXPECT_EQ(Send(FinishOf(Feed(), /*hold=*/1)).status().code(), StatusCode::kFailedPrecondition);
+  Finish(Feed(/*all=*/true), /*hold=*/1);
+  EXPECT_EQ(standby_.state().extents(0), 2u);
+}
+
+TEST_F(FollowingTest, TheTrashOfAFrozenSiteCounts) {
+  source_.Drop(first_);
+  maker_ = ClusterId(8);
+  Finish(Feed(/*all=*/true));
+  EXPECT_EQ(standby_.state().extents(0), 1u);
+}
+
+TEST_F(FollowingTest, AnExtentIsRefilledIfItsTrashIsNamedAgain) {
+  const pb::SliceList stays = *source_.Name(session_, {made_.Blocks(2, 3)});
+  source_.Release(made_.handle);
+  source_.Drop(first_);
+  Finish(Feed(/*all=*/true));
+  Refill(made_.id, 1);
+  const pb::SliceList copy = *source_.Copy(first_, {0, 100});
+  Purge(source_);
+  Finish(Feed());
+  EXPECT_EQ(Good(made_.id), 0u);
+
+  Refill(made_.id, 2);
+  source_.Drop(stays);
+  source_.Drop(copy);
+  Finish(Feed());
+  EXPECT_TRUE(IsDead(standby_.Extent(made_.id)));
+  ASSERT_TRUE(source_.Copy(stays, {0, 100}).ok());
+  Finish(Feed());
+  EXPECT_EQ(standby_.state().extents(0), 1u);
+}
+
+TEST_F(FollowingTest, APromotedSitePurgesAtOnceWhatWasSetAsideAndWhatWasHeld) {
+  pb::SliceList paged;
+  for (int i = 0; i < 40; ++i)
+    paged = *source_.Name(session_, std::vector(100, made_.Blocks(2, 3)), paged);
+  source_.Drop(paged);
+  Purge(source_);
+  ASSERT_GT(source_.state().purged_slices(), 0u);
+  Hold(1);
+  source_.Drop(first_);
+  Finish(Feed(/*all=*/true), /*hold=*/1);
+  EXPECT_EQ(standby_.Extent(made_.id).references(), 1u);
+  Promote();
+  for (int i = 0; i < 40; ++i) Purge(standby_);
+  standby_.CheckAccounting();
+  EXPECT_EQ(standby_.state().named_bytes(), 0u);
+  EXPECT_TRUE(ReferencesOf(standby_).empty());
 }
 
 TEST_F(FollowingTest, TheFenceLetsOnlyUpkeepPassAndTheSealNothing) {

@@ -5,6 +5,7 @@
 #include <numeric>
 #include <set>
 
+#include "src/objects/ledger/list_table.h"
 #include "src/objects/ledger/placement.h"
 #include "src/objects/ledger/records.h"
 #include "src/objects/ledger/unswept.h"
@@ -83,14 +84,16 @@ void AuditHoldings(mvcc::Audit& audit) {
   audit.Require(pins == counted, "a pin counts its readers");
 }
 
-// The first `purged` slices have lost their references and pages.
-void AuditSlices(mvcc::Audit& audit, const pb::SliceList& list, uint32_t purged) {
+// The first `purged` slices have lost their references and pages. A standby may have set aside those
+// of a `dropped` list.
+void AuditSlices(mvcc::Audit& audit, const pb::SliceList& list, bool dropped, uint32_t purged) {
   uint32_t index = purged;
   uint64_t bytes = 0;
   const auto visit = [&](const auto& slices) {
     for (const pb::Slice& slice : slices) {
       const LedgerKey key = LedgerKey::Reference(slice.extent(), list.id(), index++);
       const mvcc::Audit::Record* found = audit.Find(key.view());
+      if (found == nullptr && dropped) found = audit.Find(AsideKey(key.view()));
       audit.Require(found != nullptr && found->As<pb::Reference>().offset() == slice.offset() &&
                         found->As<pb::Reference>().length() == slice.length(),
                     "each slice has its reference", key.view());
@@ -113,27 +116,28 @@ void AuditLists(mvcc::Audit& audit, const pb::LedgerState& state, const OwnedLis
   for (const auto& [key, before] : audit.Changed("Lp")) changed.insert(LedgerKey::FirstNumber(key));
   std::vector<uint64_t> ids;
   size_t slices = 0;
-  const auto own = [&](const pb::SliceList& list, uint32_t purged = 0) {
+  const auto own = [&](const pb::SliceList& list, bool dropped = false, uint32_t purged = 0) {
     if (list.count() == 0) return;
     ids.push_back(list.id());
     slices += list.count() - purged;
-    if (changed.contains(list.id())) AuditSlices(audit, list, purged);
+    if (changed.contains(list.id())) AuditSlices(audit, list, dropped, purged);
   };
   for (const pb::SliceList* list : lists) own(*list);
   for (const auto& [key, segment] : audit.Under("Lo")) own(segment.As<pb::SliceList>());
   for (const auto& [key, holding] : audit.Under("Lh")) own(holding.As<pb::Holding>().draft());
-  for (const auto& [key, pin] : audit.Under("Ln")) own(pin.As<pb::PinRecord>().dropped());
+  for (const auto& [key, pin] : audit.Under("Ln"))
+    own(pin.As<pb::PinRecord>().dropped(), /*dropped=*/true);
   for (const auto& [key, trash] : audit.Under("Lt")) {
     const uint64_t at = LedgerKey::FirstNumber(key);
     audit.Require(at >= state.trash_begin() && at < state.trash_end(),
                   "the purge will come to all trash", key);
-    own(trash.As<pb::SliceList>(),
+    own(trash.As<pb::SliceList>(), /*dropped=*/true,
         std::max(at == state.trash_begin() ? state.purged_slices() : 0,
                  at == state.unheld_begin() ? state.unheld_purged_slices() : 0));
   }
   std::sort(ids.begin(), ids.end());
   audit.Require(std::ranges::adjacent_find(ids) == ids.end(), "no list has two owners");
-  audit.Require(slices == audit.Under("Lr").size(),
+  audit.Require(slices == audit.Under("Lr").size() + audit.Under("La").size(),
                 "exactly the slices of owned lists have references");
 }
 

@@ -236,10 +236,12 @@ class LedgerHarness {
     uint64_t moving = 0, spreads = 0;
     const std::set<uint64_t> copied = CopiedLists();
     uint64_t named = 0;
-    for (const auto& [key, value] : Table('r')) {
+    std::map<std::string, std::string> slices = Table('r');
+    slices.merge(Table('a'));
+    for (const auto& [key, value] : slices) {
       pb::Reference reference;
       ASSERT_TRUE(reference.ParseFromString(value));
-      ++references[LedgerKey::FirstNumber(key)];
+      if (key[1] == 'r') ++references[LedgerKey::FirstNumber(key)];
       if (!copied.contains(LedgerKey::LastNumber(key.substr(0, 18)))) named += reference.length();
     }
     std::map<char, std::map<std::string, std::string>> indexes;

@@ -332,11 +332,36 @@ uint32_t ListTable::PurgePage(const pb::SliceList& list, uint32_t first) {
     txn_.Delete(key);
   }
   for (const pb::Slice& slice : IsPaged(list) ? page.slices() : list.slices()) {
-    txn_.Delete(LedgerKey::Reference(slice.extent(), list.id(), index++));
-    extents_.RemoveReference(slice.extent(), &slice);
+    const LedgerKey key = LedgerKey::Reference(slice.extent(), list.id(), index++);
+    if (txn_.Records::Delete(key.view()) || !txn_.Records::Delete(AsideKey(key.view())))
+      extents_.RemoveReference(slice.extent(), &slice);
     if (!list.copied()) state.set_named_bytes(state.named_bytes() - slice.length());
   }
   return index - first;
+}
+
+// The followed site's purge may have left gaps in the trash, and taken the first pages of a list.
+size_t ListTable::SetAsideStep(uint64_t* position, uint32_t* slices) {
+  pb::SliceList list;
+  pb::SlicePage page;
+  if (txn_.Get(LedgerKey::Trash(*position), &list) && IsPaged(list))
+    txn_.Get(LedgerKey::Page(list.id(), *slices / kPageSlices), &page);
+  const StoredSlices& named = IsPaged(list) ? page.slices() : list.slices();
+  uint32_t index = *slices;
+  for (const pb::Slice& slice : named) {
+    const LedgerKey key = LedgerKey::Reference(slice.extent(), list.id(), index++);
+    pb::Reference reference;
+    if (!txn_.Get(key, &reference)) continue;
+    txn_.Delete(key);
+    txn_.Records::Put(AsideKey(key.view()), reference);
+    extents_.RemoveReference(slice.extent());
+  }
+  *slices += kPageSlices;
+  if (*slices >= list.count()) {
+    ++*position;
+    *slices = 0;
+  }
+  return 1 + static_cast<size_t>(named.size());
 }
 
 }  // namespace cairn::objects

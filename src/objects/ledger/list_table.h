@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string>
+#include <string_view>
 
 #include "src/base/status.h"
 #include "src/objects/ledger/extent_table.h"
@@ -16,6 +18,10 @@ namespace cairn::objects {
 uint64_t UnheldTrashEnd(const pb::LedgerState& state);
 // Whether a purge up to this position has anything to do.
 bool HasTrashToPurge(const pb::LedgerState& state, uint64_t trash_end);
+// The key that a reference has once it is set aside. This also converts a prefix.
+inline std::string AsideKey(std::string_view reference) {
+  return std::string("La").append(reference.substr(2));
+}
 
 class ListTable {
  public:
@@ -33,6 +39,9 @@ class ListTable {
   void Hold(const pb::LedgerCommand::Hold& hold);
   void Saved(uint64_t backup);
   void Purge(uint64_t trash_end);
+  // Takes the references of the trash's list at `position` from their extents, but leaves the rest to
+  // a purge. `slices` are done already. Both move on by a page. Returns the work done.
+  size_t SetAsideStep(uint64_t* position, uint32_t* slices);
 
  private:
   // Whether all references of the list still exist.

@@ -102,6 +102,7 @@ class FakeCluster final : public Cluster {
     return path.ends_with("Hold") ? held.SerializeAsString() : std::string();
   }
   env::Duration timeout() const override { return env::seconds(1); }
+  bool stops() const override { return stopping; }
   env::Time Now() const override { return {env::Duration(nanos_.load())}; }
   void Pause(env::Duration time) override { nanos_ += std::max<int64_t>(time.count(), 0); }
 
@@ -109,7 +110,7 @@ class FakeCluster final : public Cluster {
   std::map<uint64_t, std::set<uint32_t>> lost;
   uint64_t id = 7, identity = 70, applied_index = 100;
   env::Duration call_time{0};
-  bool files_are_down = false, drops_holds = false, upgraded = false;
+  bool files_are_down = false, drops_holds = false, upgraded = false, stopping = false;
   bool listed_without_trash = false;           // the last time
   env::Time old_disks_read_at;                 // until then, nothing seems to be lacking
   std::map<std::string, std::string> records;  // of both stores

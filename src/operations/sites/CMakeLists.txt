@@ -6,4 +6,4 @@ cairn_library(standby
   DEPS cairn_backup_service cairn_config cairn_datadir cairn_etcd_restore cairn_objects_ledger
     cairn_grpc_client cairn_mount_machine)
 
-cairn_test(standby_test SOURCES calls_test.cc DEPS cairn_standby)
+cairn_test(standby_test SOURCES calls_test.cc followed_bytes_test.cc DEPS cairn_standby)
