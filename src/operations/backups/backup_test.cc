@@ -508,18 +508,11 @@ TEST_F(BackupTest, TheClockOfAnotherClusterEndsNoPinAndNoRunningBackup) {
   }
 }
 
-TEST_F(BackupTest, AScheduleSavesTheTrashForAStandbyThatLagsBehind) {
-  Schedule schedule({"m1", 60, std::nullopt});
-  ASSERT_EQ(schedule.Poll(cluster_, **Open(), 0), OkStatus());
+TEST_F(BackupTest, ABackupForAStandbyLeavesOutTheTrashToo) {
+  ASSERT_EQ(PinBackup(**Open(), BackUp()->id, 5, /*now=*/0), OkStatus());
+  cluster_.listed_without_trash = false;
+  ASSERT_TRUE(BackUp().ok());
   EXPECT_TRUE(cluster_.listed_without_trash);
-  const BackupId applied = (*Open())->List()->begin()->first;
-  ASSERT_EQ(PinBackup(**Open(), applied, 5, /*now=*/0), OkStatus());
-  for (int i = 0; i < 3; ++i) {
-    cluster_.Pause(env::seconds(60));
-    cluster_.listed_without_trash = true;
-    ASSERT_EQ(schedule.Poll(cluster_, **Open(), 0), OkStatus());
-    EXPECT_FALSE(cluster_.listed_without_trash) << i;
-  }
 }
 
 TEST_F(BackupTest, TheChoiceAmongClustersNamesGaps) {

@@ -79,8 +79,6 @@ class Saving {
     const Result<Marks> marks = Marks::Read(repository_);
     if (!marks.ok()) return marks.status();
     packs_.damaged = marks->damaged;
-    is_followed_ =
-        std::ranges::any_of(marks->pins, [](const Pin& pin) { return pin.restore != 0; });
     const uint64_t last = contents->empty() ? 0 : contents->begin()->first.number;
     if (Status s = Plan({std::max(last, marks->distrusted) + 1, packs_.run}); !s.ok()) return s;
     if (Status s = CountRestarts(*contents); !s.ok()) return s;
@@ -212,10 +210,8 @@ class Saving {
       made_.missing_stores.push_back(store.name());
       return OkStatus();
     }
-    // A standby purges no trash by itself, so it asks for those bytes too. Without a recent answer,
-    // they are saved as well.
-    if (store.kind() == objects::kStoreName && !is_followed_ && hold_->Renew().ok())
-      old_trash_ = hold_->old_trash();
+    // Without a recent answer, the trash is saved as well.
+    if (store.kind() == objects::kStoreName && hold_->Renew().ok()) old_trash_ = hold_->old_trash();
     const SavedStore* before = base_.Find(store.name());
     StoreSaver saver(
         packs_, blobs_, meter_, [this] { return Tick(); },
@@ -286,7 +282,6 @@ class Saving {
   std::vector<BackupId> passed_full_;  // this backup takes their place as the best base
   env::Time began_, next_note_;
   bool has_progress_ = false;
-  bool is_followed_ = false;  // a standby or a restore has pinned a backup
   std::optional<BytesHold> hold_;
   blockspb::OldTrash old_trash_;  // that it leaves out
   Manifest forerunner_;           // whose windows `base_` has

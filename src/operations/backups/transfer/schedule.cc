@@ -93,10 +93,6 @@ void Schedule::NoteWhole(const Manifest& backup, int64_t now, const Marks& marks
   news_->age_seconds = std::max<int64_t>(now - backup.unix_seconds, 0);
   news_->last_whole_seconds = backup.unix_seconds;
   since_ = std::min(backup.id, marks.full.empty() ? backup.id : *marks.full.begin()).number;
-  // Only its pin tells the next backup that a standby follows, however far behind that is.
-  for (const Pin& pin : marks.pins) {
-    if (pin.restore != 0) since_ = std::min(since_, pin.backup.number);
-  }
 }
 
 std::optional<env::Duration> ScheduleWatch::Observe(int64_t last_whole_seconds, env::Time now,
