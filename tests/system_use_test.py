@@ -85,6 +85,7 @@ SYSTEM_ALLOWED = {
     "src/operations/logs/log_output.h": ({"mutex", "thread"}, "see log_output.cc"),
     "src/operations/logs/log_sink.cc":
         ({"mutex", "sys/stat.h", "unistd.h"}, "any thread may log; asks what its outputs are"),
+    "src/operations/sites/followed_bytes.cc": ({"future"}, "reads a few extents at once, as a backup does"),
     "src/operations/sites/site_job.h": ({"mutex"}, "a standby applies backups on a thread, off the member's loops"),
     "src/operations/backups/repository/pool.h": ({"mutex"}, "a backup blocks on a few threads, off the member's loops"),
     "src/operations/imports/s3/pass.cc": ({"future", "mutex"}, "see pool.h"),
@@ -92,7 +93,7 @@ SYSTEM_ALLOWED = {
     "src/operations/backups/transfer/attached_bytes.cc": ({"mutex"}, "see pool.h"),
     "src/operations/backups/transfer/block_saver.h": ({"future"}, "see pool.h"),
     "src/operations/backups/transfer/cluster.cc": ({"thread"}, "see pool.h"),
-    "src/operations/backups/transfer/cluster.h": ({"mutex"}, "see pool.h"),
+    "src/operations/backups/transfer/cluster.h": ({"future", "mutex"}, "see pool.h"),
     "src/operations/backups/transfer/refill.cc": ({"future"}, "see pool.h"),
     "src/operations/backups/wiring/await_loop.h": ({"future"}, "such a thread, or a standby's, waits for a loop"),
     "src/services/frontend/process_stats.cc":
