@@ -22,9 +22,12 @@ class Connection final : public http::UnaryReceiver {
 
   // An empty token: none. Each call also has the metadata `more`.
   Connection(env::sim::Process& process, size_t member, std::string token, Metadata more = {})
+      : Connection(process, member, {ClientAddress(member)}, std::move(token), std::move(more)) {}
+  Connection(env::sim::Process& process, size_t member, const env::Address& address,
+             std::string token, Metadata more)
       : member_(member),
         token_(std::move(token)),
-        client_(process.env(), process.env().network.Connect({ClientAddress(member)}),
+        client_(process.env(), process.env().network.Connect(address),
                 {.authority = "member", .metadata = MetadataOf(token_, std::move(more))},
                 [](const Status&) {}) {}
 

@@ -18,8 +18,10 @@ std::vector<std::string> Elements(std::string_view xml, std::string_view name) {
   return texts;
 }
 
-Caller::Caller(env::sim::Process& process, std::string_view access_key)
+Caller::Caller(env::sim::Process& process, std::string_view access_key,
+               env::Address (*gateway_of)(size_t member))
     : process_(process),
+      gateway_of_(gateway_of),
       signer_({.host = "cairn",
                .access_key = std::string(access_key),
                .secret = std::string(kSecret)}) {}
@@ -43,7 +45,7 @@ void Caller::Call(s3::ClientRequest request, std::string_view body, const Manner
     OnWritable();
   } else {
     member_ = manner.member;
-    stream_ = process_.env().network.Connect(GatewayOf(member_));
+    stream_ = process_.env().network.Connect(gateway_of_(member_));
     stream_->Start(this);
   }
   if (manner.deaf_for == env::Duration(0)) return;

@@ -32,7 +32,8 @@ class Caller final : private env::StreamHandler {
     env::Duration deaf_for{};   // it does not read at first
   };
 
-  explicit Caller(env::sim::Process& process, std::string_view access_key = kAccessKey);
+  explicit Caller(env::sim::Process& process, std::string_view access_key = kAccessKey,
+                  env::Address (*gateway_of)(size_t member) = GatewayOf);
 
   // `answered` runs once, in a later turn.
   void Call(s3::ClientRequest request, std::string_view body, const Manner& manner,
@@ -46,6 +47,7 @@ class Caller final : private env::StreamHandler {
   void Finish();
 
   env::sim::Process& process_;
+  env::Address (*const gateway_of_)(size_t member);
   s3::Signer signer_;
   std::unique_ptr<env::Stream> stream_;
   size_t member_ = 0;

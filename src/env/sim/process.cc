@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
 #include <utility>
 
 #include "src/base/checksum.h"
 #include "src/base/slots.h"
+#include "src/env/sim/fiber.h"
 #include "src/env/sim/world.h"
 
 namespace cairn::env::sim {
@@ -21,10 +23,12 @@ constexpr int64_t kUnixStart = 1'704'067'200'000'000'000;
 
 class SimWorker final : public Worker {
  public:
-  SimWorker(Process& process, uint32_t number) : process_(process), number_(number) {
+  SimWorker(Process& process, uint32_t number, bool blocks) : process_(process), number_(number) {
     ++process_.objects;
+    if (blocks) fiber_.emplace(process_, [this] { ScheduleNext(); });
   }
   ~SimWorker() override {
+    fiber_.reset();
     process_.workers_[number_] = nullptr;
     --process_.objects;
   }
@@ -41,6 +45,13 @@ class SimWorker final : public Worker {
                World::Kind::kWork, process_.serial_, number_, 0);
   }
 
+  // False: the job sleeps, and goes on with a later call.
+  bool Work() {
+    if (fiber_) return fiber_->Run(jobs_.front().work);
+    jobs_.front().work();
+    return true;
+  }
+
   struct Job {
     Task work;
     Task done;
@@ -50,6 +61,7 @@ class SimWorker final : public Worker {
  private:
   Process& process_;
   uint32_t number_;
+  std::optional<SimFiber> fiber_;
 };
 
 Process::Process(Host& host, uint64_t serial, Random random, Process* main, Lane lane)
@@ -310,8 +322,9 @@ void Process::StallFor(Duration time) {
 
 // ---- Workers ----
 
-std::unique_ptr<Worker> Process::NewWorker(std::string_view, Priority) {
-  auto worker = std::make_unique<SimWorker>(*this, static_cast<uint32_t>(workers_.size()));
+std::unique_ptr<Worker> Process::NewWorker(std::string_view name, Priority) {
+  auto worker = std::make_unique<SimWorker>(*this, static_cast<uint32_t>(workers_.size()),
+                                            name.starts_with("backup"));
   workers_.push_back(worker.get());
   return worker;
 }
@@ -327,7 +340,7 @@ void Process::RunWork(uint32_t number) {
   main_.active_ = this;
   world().running_ = &host_;
   spent_ = {};
-  worker->jobs_.front().work();
+  const bool ended = worker->Work();
   World& w = world();
   const Time end = Moment();
   running_ = in_job_ = false;
@@ -335,7 +348,7 @@ void Process::RunWork(uint32_t number) {
   w.running_ = nullptr;
   w.Mix(static_cast<uint64_t>(spent_.count()));
   if (w.observer_) w.observer_(host_);
-  if (alive_) w.Push(end, World::Kind::kWorkDone, serial_, number, 0);
+  if (alive_ && ended) w.Push(end, World::Kind::kWorkDone, serial_, number, 0);
 }
 
 void Process::FinishWork(uint32_t number) {

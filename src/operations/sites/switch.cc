@@ -262,14 +262,13 @@ bool IsSwitchOrdered(env::FileSystem& files, const std::string& data_dir) {
   return files.Exists(OrderFile(StageFolder(data_dir)));
 }
 
-Status Switch(const SwitchParts& parts) {
+// NOLINTNEXTLINE(performance-unnecessary-value-param): it outlasts its caller
+env::Routine<Status> Switch(SwitchParts parts) {
   auto found = datadir::ReadIdentity(parts.env.files, parts.folder.data_dir);
-  if (!found.ok()) return found.status();
+  if (!found.ok()) co_return found.status();
   Switching switching(parts, std::move(found->identity));
-  env::Routine<Status> work = switching.Run();
-  work.Start([&parts] { parts.env.executor.Post(parts.stop); });
-  parts.run();
-  return work.result();
+  const env::Routine<Status> work = switching.Run();
+  co_return co_await work;
 }
 
 }  // namespace cairn::standby

@@ -6,13 +6,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <string>
 
 #include "src/base/fields.h"
 #include "src/cluster/datadir/folder.h"
 #include "src/env/env.h"
+#include "src/env/routine.h"
 
 namespace cairn::standby {
 
@@ -42,15 +42,13 @@ bool HasPlan(env::FileSystem& files, const std::string& stage);
 Status OrderSwitch(env::FileSystem& files, const std::string& stage, uint64_t identity);
 bool IsSwitchOrdered(env::FileSystem& files, const std::string& data_dir);
 
-// The caller has locked the folder. `run` runs the loop until `stop` is called.
-// `commands` has one for each kind of store whose records may be older than other data. After a crash
-// or an error, it must be repeated.
+// The caller has locked the folder. `commands` has one for each kind of store whose records may be
+// older than other data. After a crash or an error, it must be repeated.
 struct SwitchParts {
   env::Env env;
   const datadir::OfflineFolder& folder;
   std::map<std::string, std::string> commands;
-  std::function<void()> run, stop;
 };
-Status Switch(const SwitchParts& parts);
+env::Routine<Status> Switch(SwitchParts parts);
 
 }  // namespace cairn::standby

@@ -143,8 +143,11 @@ Status SwitchToPromotedStores(const config::Config& config) {
   folder.files = member::RealFilesKind();
   const auto lock = offline::LockFolder(real.env().files, folder);
   if (!lock.ok()) return lock.status();
-  return standby::Switch({real.env(), folder, offline::RecoverCommands(AllServices()),
-                          [&real] { real.loop().Run(); }, [&real] { real.loop().Stop(); }});
+  env::Routine<Status> work =
+      standby::Switch({real.env(), folder, offline::RecoverCommands(AllServices())});
+  work.Start([&real] { real.loop().Post([&real] { real.loop().Stop(); }); });
+  real.loop().Run();
+  return work.result();
 }
 
 // One run of a member. The process may restart itself, see main().

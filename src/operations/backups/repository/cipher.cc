@@ -9,6 +9,7 @@
 
 #include "src/base/checksum.h"
 #include "src/base/fields.h"
+#include "src/env/fiber.h"
 #include "src/services/s3/protocol/hashes.h"
 
 namespace cairn::backup {
@@ -65,7 +66,11 @@ std::optional<std::string> Decompress(std::string_view packed) {
 
 std::string RandomBytes(size_t count) {
   std::string bytes(count, '\0');
-  CHECK(RAND_bytes(Unsigned(bytes.data()), static_cast<int>(count)) == 1);
+  if (env::Fiber* const fiber = env::Fiber::current) {
+    fiber->FillSecret(bytes);
+  } else {
+    CHECK(RAND_bytes(Unsigned(bytes.data()), static_cast<int>(count)) == 1);
+  }
   return bytes;
 }
 

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <thread>
 
+#include "src/env/fiber.h"
+
 namespace cairn::backup {
 
 std::vector<std::string> Team::Near(const blockspb::Blocks& extent) const {
@@ -26,11 +28,21 @@ bool Cluster::IsFinal(const Status& error) {
   return error.code() == StatusCode::kAborted || error.code() == StatusCode::kDataLoss;
 }
 
-env::Time Cluster::Now() const { return {std::chrono::steady_clock::now().time_since_epoch()}; }
+env::Time Cluster::Now() const {
+  if (const env::Fiber* fiber = env::Fiber::current) return fiber->Now();
+  return {std::chrono::steady_clock::now().time_since_epoch()};
+}
 
 void Cluster::Pause(env::Duration time) {
-  for (const env::Time until = Now() + time; Now() < until && !stops();)
-    std::this_thread::sleep_for(std::min<env::Duration>(until - Now(), env::milliseconds(50)));
+  for (const env::Time until = Now() + time; Now() < until && !stops();) {
+    const env::Duration step = std::min<env::Duration>(until - Now(), env::milliseconds(50));
+    env::Fiber* const fiber = env::Fiber::current;
+    fiber != nullptr ? fiber->Sleep(step) : std::this_thread::sleep_for(step);
+  }
+}
+
+std::launch Cluster::launch() const {
+  return env::Fiber::current != nullptr ? std::launch::deferred : std::launch::async;
 }
 
 Result<blockspb::ReadReply> Cluster::ReadBlocks(const blockspb::Blocks& blocks) {

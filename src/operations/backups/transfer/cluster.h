@@ -56,7 +56,7 @@ class Cluster {
   virtual env::Time Now() const;
   virtual void Pause(env::Duration time);
   // For work beside the calling thread. The simulator has no threads, so it defers that.
-  virtual std::launch launch() const { return std::launch::async; }
+  virtual std::launch launch() const;
 
   template <class Request, class Answer>
   Result<Answer> Ask(const frontend::Call<Request, Answer>& call,

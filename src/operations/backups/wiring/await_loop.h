@@ -10,6 +10,7 @@
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
 #include "src/env/executor.h"
+#include "src/env/fiber.h"
 
 namespace cairn::backup {
 
@@ -20,11 +21,18 @@ std::optional<Result<T>> AwaitLoop(env::Executor& loop, const Lifetime& owner, B
                                    const std::function<bool()>& gives_up) {
   const auto promise = std::make_shared<std::promise<Result<T>>>();
   std::future<Result<T>> answer = promise->get_future();
-  loop.Post(owner.Guard([promise, run = std::move(begin)] {
-    run([promise](Result<T> result) { promise->set_value(std::move(result)); });
+  env::Fiber* const fiber = env::Fiber::current;
+  const std::function<void()> wake = fiber != nullptr ? fiber->Waker() : nullptr;
+  loop.Post(owner.Guard([promise, wake, run = std::move(begin)] {
+    run([promise, wake](Result<T> result) {
+      promise->set_value(std::move(result));
+      if (wake) wake();
+    });
   }));
   while (!gives_up()) {
-    if (answer.wait_for(env::milliseconds(50)) == std::future_status::ready) return answer.get();
+    env::Duration wait = env::milliseconds(50);
+    if (fiber != nullptr) fiber->Sleep(std::exchange(wait, {}));
+    if (answer.wait_for(wait) == std::future_status::ready) return answer.get();
   }
   return std::nullopt;
 }
