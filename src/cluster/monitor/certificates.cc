@@ -41,9 +41,7 @@ void CheckCertificate(const std::string& name, const Certificate& certificate, i
                           (fails ? ". New connections that need it fail." : "."),
                       std::move(advice), "docs/operating/monitoring.md#certificates"}});
   };
-  // Programs that renew short-lived certificates do so before the last tenth.
-  const int64_t notice_ms =
-      std::min(kCertificateNoticeMs, (certificate.ends_ms() - certificate.begins_ms()) / 10);
+  const int64_t notice_ms = NoticeMs(certificate.ends_ms() - certificate.begins_ms());
   if (now_ms > certificate.ends_ms()) {
     add(certificate.spare() ? Problem::NOTE : Problem::WARNING, "certificate_expired",
         "a certificate has expired", RenewalOf(certificate));
@@ -58,6 +56,9 @@ void CheckCertificate(const std::string& name, const Certificate& certificate, i
 }
 
 }  // namespace
+
+// Programs that renew short-lived certificates do so before the last tenth.
+int64_t NoticeMs(int64_t lifetime_ms) { return std::min(kCertificateNoticeMs, lifetime_ms / 10); }
 
 Risks RisksOfCertificates(const std::string& name, const cairnpb::Machine& machine,
                           int64_t now_ms) {

@@ -9,6 +9,9 @@
 
 namespace cairn::monitor {
 
+// How long before its end a certificate gets a note.
+int64_t NoticeMs(int64_t lifetime_ms);
+
 Risks RisksOfCertificates(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms);
 
 }  // namespace cairn::monitor

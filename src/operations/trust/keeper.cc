@@ -164,6 +164,7 @@ env::Routine<Status> Keeper::KeepRecord(background::Job& job) {
   if (kept.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
     kept = co_await SubmitIfNew(advance);
   NoteProblems();
+  NoteEndings();
   // A member that waits for the others has no fault, and other warnings tell of a lasting wait.
   co_return parts_.HasLeader() ? kept : OkStatus();
 }
@@ -244,8 +245,21 @@ void Keeper::NoteProblems() {
                 "Replace the CAs. The cluster serves meanwhile:", "cairn ca replace"));
 }
 
-void Keeper::Describe(cairnpb::Machine* machine) const {
-  for (const cairnpb::Problem& problem : problems_) *machine->add_trust() = problem;
+void Keeper::NoteEndings() {
+  evidence_.clear();
+  if (!holdings_ || !parts_.HasState()) return;  // those follow a linearizable read of the record
+  evidence_ = endings_.Judge(parts_.Stored(), parts_.env.executor.UnixNanos() / 1'000'000'000,
+                             parts_.own.lifetime);
+  endings_judged_ = parts_.env.executor.Now();
+}
+
+void Keeper::Describe(cairnpb::Vitals* vitals) const {
+  for (const cairnpb::Problem& problem : problems_)
+    *vitals->mutable_machine()->add_trust() = problem;
+  for (monitor::Evidence evidence : evidence_) {
+    evidence.age = parts_.env.executor.Now() - endings_judged_;
+    monitor::AddEvidence(evidence, vitals);
+  }
 }
 
 void AddTrustRisks(const cairnpb::Report& report, monitor::Risks* risks) {

@@ -18,6 +18,7 @@
 #include "src/cluster/background/runner.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/env/log_limit.h"
+#include "src/operations/trust/endings.h"
 #include "src/operations/trust/parts.h"
 #include "src/operations/trust/recorded_keys.h"
 
@@ -30,7 +31,7 @@ class Keeper {
 
   // Of the files. Nothing: they may be behind the record.
   std::optional<uint64_t> Edition() const;
-  void Describe(cairnpb::Machine* machine) const;
+  void Describe(cairnpb::Vitals* vitals) const;
 
  private:
   env::Routine<Status> KeepFiles(background::Job& job);
@@ -44,6 +45,7 @@ class Keeper {
   env::Routine<Status> Publish();
   env::Routine<Status> SubmitIfNew(const trust::Change& change);
   void NoteProblems();
+  void NoteEndings();
 
   env::Routine<Status> AskSilentPeer(background::Job& job);
   env::Routine<std::optional<Standing>> Ask(const std::string& url);
@@ -60,6 +62,9 @@ class Keeper {
   std::optional<Holdings> holdings_;  // nothing: they must be read again
   env::Time next_inspection_;
   std::vector<cairnpb::Problem> problems_;
+  Endings endings_;
+  std::vector<monitor::Evidence> evidence_;  // of those
+  env::Time endings_judged_;
   size_t questions_ = 0;
   env::LogLimit warnings_;
   background::Runner runner_;

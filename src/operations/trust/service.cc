@@ -115,7 +115,7 @@ class Authority final : public frontend::Running {
   }
 
   void Describe(cairnpb::Vitals* vitals) const override {
-    if (keeper_) keeper_->Describe(vitals->mutable_machine());
+    if (keeper_) keeper_->Describe(vitals);
   }
 
   void OnSettings(const config::FlagValues& values) override {

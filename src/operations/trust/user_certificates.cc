@@ -4,6 +4,7 @@
 #include "src/net/tls/keys.h"
 #include "src/net/tls/pem.h"
 #include "src/net/tls/subject.h"
+#include "src/operations/trust/endings.h"
 #include "src/operations/trust/recorded_keys.h"
 #include "src/store/auth/signed_on.h"
 
@@ -11,8 +12,6 @@ namespace cairn::pki {
 namespace {
 
 constexpr int64_t kLongestUserSeconds = int64_t{87'600} * 3600;
-
-std::string CertificateId(const std::string& key) { return key.substr(0, 16); }
 
 // What a certificate would give beyond the caller's own rights.
 Status CheckWish(Parts& parts, const UserRequest& wish, const auth::Caller& caller) {
