@@ -277,10 +277,13 @@ Status DataDir::Adopt(Identity found, const Config& config) {
                      "--data-dir. If all members have moved since, give "
                      "--initial-cluster-state=existing");
     }
-    log::Warn(
-        "--initial-cluster names none of this cluster's first members; it is ignored in favour of "
-        "the data directory",
-        {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(expected)}});
+    if (warns_) {
+      log::Warn(
+          "--initial-cluster names none of this cluster's first members; it is ignored in favour "
+          "of "
+          "the data directory",
+          {{"data-dir", config.data_dir}, {"began-with", datadir::ToString(expected)}});
+    }
   }
   if (Status s = CheckLog(config, whose, &found); !s.ok()) return s;
   identity_ = std::move(found);
@@ -366,6 +369,21 @@ Result<bool> DataDir::IsNew(env::FileSystem& files, const Config& config) {
   if (found.status().code() != StatusCode::kNotFound) return false;
   if (Status s = dir.RefuseRemains(); !s.ok()) return s;
   return true;
+}
+
+Result<Identity> DataDir::TryAgain(env::FileSystem& files, const Config& config) {
+  const Result<bool> is_new = IsNew(files, config);
+  if (!is_new.ok()) return is_new.status();
+  if (*is_new) {
+    return Refused("the data directory " + Quoted(config.data_dir) +
+                   " holds no member, so a start would begin without data; correct --data-dir");
+  }
+  auto found = datadir::ReadIdentity(files, config.data_dir);
+  if (!found.ok()) return found.status();
+  DataDir dir(files, config);
+  dir.warns_ = false;
+  if (Status s = dir.Adopt(std::move(found->identity), config); !s.ok()) return s;
+  return dir.identity_;
 }
 
 // Whether both files hold the current identity.

@@ -62,6 +62,9 @@ class DataDir {
   // True: no member has begun in the folder yet, so its identity is still open. FailedPrecondition
   // as for Open: the folder holds something else.
   static Result<bool> IsNew(env::FileSystem& files, const Config& config);
+  // For a member that runs: the identity that Open would find, or its refusal. It only reads.
+  // FailedPrecondition also if no member has begun in the folder.
+  static Result<Identity> TryAgain(env::FileSystem& files, const Config& config);
   // For a new member. FailedPrecondition: version 0.1.0 read the same flags as another directory,
   // and a member lives there. A new start would hide its data.
   static Status CheckPlaceBefore(env::FileSystem& files, const Config& config);
@@ -88,6 +91,7 @@ class DataDir {
   std::string member_dir_;
   std::string wal_dir_;
   Identity identity_;
+  bool warns_ = true;
   std::vector<std::unique_ptr<env::FileLock>> locks_;
 };
 

@@ -1,7 +1,7 @@
 cairn_library(tls
   SOURCES admitted.cc authorities.cc chain.cc ciphers.cc connection.cc context.cc credentials.cc expiry.cc
     host_names.cc key_lists.cc keys.cc network.cc pem.cc review.cc self_signed.cc shared_port.cc source_check.cc
-    subject.cc
+    subject.cc trial.cc
   DEPS cairn_base cairn_env OpenSSL::SSL OpenSSL::Crypto)
 cairn_position_independent(cairn_tls)
 cairn_test(tls_test

@@ -217,6 +217,15 @@ bool Context::StillTrusts(const SSL* session, Refusal* refusal) const {
   return JudgeChain(sent, /*checks_dates=*/false, refusal) == X509_V_OK;
 }
 
+std::optional<Refusal> Context::WouldRefuse(std::span<X509* const> sent,
+                                            const std::string& host) const {
+  if (SSL_CTX_get_verify_mode(ssl_.get()) == SSL_VERIFY_NONE) return std::nullopt;
+  IgnoreKeyUsage(sent[0]);
+  Refusal refusal;
+  if (Judge(sent, host, /*checks_dates=*/false, &refusal) == X509_V_OK) return std::nullopt;
+  return refusal;
+}
+
 const X509* Context::UsersCertificate(const SSL* session) {
   const auto& context =
       *static_cast<const Context*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(session)));
@@ -264,7 +273,8 @@ int Context::OnCertificates(X509_STORE_CTX* store, void* context) {
   if (SSL_get_verify_mode(session) == SSL_VERIFY_NONE) return 1;
   const char* host = X509_VERIFY_PARAM_get0_host(SSL_get0_param(session), 0);
   const int error = static_cast<const Context*>(context)->Judge(
-      sent, host != nullptr ? host : "", static_cast<Refusal*>(SSL_get_app_data(session)));
+      sent, host != nullptr ? host : "", /*checks_dates=*/true,
+      static_cast<Refusal*>(SSL_get_app_data(session)));
   X509_STORE_CTX_set_error(store, error);
   return error == X509_V_OK ? 1 : 0;
 }
@@ -294,9 +304,9 @@ int Context::JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal*
   return X509_V_ERR_NO_EXPLICIT_POLICY;  // for the alert "certificate unknown"
 }
 
-int Context::Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const {
-  if (const int error = JudgeChain(sent, /*checks_dates=*/true, refusal); error != X509_V_OK)
-    return error;
+int Context::Judge(std::span<X509* const> sent, const std::string& host, bool checks_dates,
+                   Refusal* refusal) const {
+  if (const int error = JudgeChain(sent, checks_dates, refusal); error != X509_V_OK) return error;
   const bool dials = role_ == Role::kDials;
   const X509* leaf = sent[0];
   const auto refuse = [&](std::string reason, std::string flag) {

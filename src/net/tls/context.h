@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -61,6 +62,8 @@ class Context {
   // For an open session of an earlier context. Dates do not count, because they end no connection.
   // A resumed session has kept only the leaf, so it fails if it needs an intermediate certificate.
   bool StillTrusts(const SSL* session, Refusal* refusal) const;
+  // Why a handshake would refuse this chain, whatever its dates. `host` is as for NewSession.
+  std::optional<Refusal> WouldRefuse(std::span<X509* const> sent, const std::string& host) const;
   // The common name of the other side's certificate, which is the user of its calls. Empty without
   // Settings::client_cert_auth.
   static std::string CommonName(const SSL* session);
@@ -86,7 +89,8 @@ class Context {
   static int OnProtocols(SSL*, const unsigned char** chosen, unsigned char* length,
                          const unsigned char* offered, unsigned offered_length, void* context);
   // X509_V_OK, or the error that chooses the alert. In that case it fills in `refusal`.
-  int Judge(std::span<X509* const> sent, const std::string& host, Refusal* refusal) const;
+  int Judge(std::span<X509* const> sent, const std::string& host, bool checks_dates,
+            Refusal* refusal) const;
   // The part of that which the files decide.
   int JudgeChain(std::span<X509* const> sent, bool checks_dates, Refusal* refusal) const;
 

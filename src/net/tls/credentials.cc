@@ -19,19 +19,29 @@ Result<std::unique_ptr<Credentials>> Credentials::Load(const env::Env& env,
   if (settings.self_signed && settings.CanListen()) {
     if (Status s = credentials->MakeOwnFiles(); !s.ok()) return s;
   }
-  auto files = credentials->Read();
+  if (Status s = credentials->UseFirst(); !s.ok()) return s;
+  credentials->next_poll_ = env.executor.Now() + kCredentialsPollInterval;
+  return credentials;
+}
+
+Result<FileContents> Credentials::Try(env::FileSystem& system, const Settings& settings) {
+  Credentials credentials(system, settings);
+  if (Status s = credentials.UseFirst(); !s.ok()) return s;
+  return std::move(credentials.files_);
+}
+
+Status Credentials::UseFirst() {
+  auto files = Read();
   if (!files.ok()) return files.status();
-  auto revoked = credentials->ReadRevoked();
+  auto revoked = ReadRevoked();
   if (!revoked.ok()) return revoked.status();
   files->revoked = *std::move(revoked);
-  if (settings.CanListen() && !settings.ca_file.empty()) {
-    files->admitted = std::make_shared<AdmittedHolders>(env.files, settings.ca_file);
+  if (settings_.CanListen() && !settings_.ca_file.empty()) {
+    files->admitted = std::make_shared<AdmittedHolders>(system_, settings_.ca_file);
     if (Status s = files->admitted->Reload(); !s.ok()) return s;
     files->admitted_cuts = files->admitted->cuts();
   }
-  if (Status s = credentials->Use(*std::move(files)); !s.ok()) return s;
-  credentials->next_poll_ = env.executor.Now() + kCredentialsPollInterval;
-  return credentials;
+  return Use(*std::move(files));
 }
 
 Status Credentials::MakeOwnFiles() const {

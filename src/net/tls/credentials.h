@@ -16,6 +16,8 @@ class Credentials {
  public:
   // The message of an error names the flag and the file.
   static Result<std::unique_ptr<Credentials>> Load(const env::Env& env, const Settings& settings);
+  // The files that Load would use now, with its errors. It makes none.
+  static Result<FileContents> Try(env::FileSystem& system, const Settings& settings);
 
   const Settings& settings() const { return settings_; }
   // For a handshake that begins now. Reads the files again if the last time was a second ago. Files
@@ -29,6 +31,7 @@ class Credentials {
   Credentials(env::FileSystem& system, const Settings& settings)
       : system_(system), settings_(settings) {}
   Status MakeOwnFiles() const;
+  Status UseFirst();
   Result<FileContents> Read() const;
   Result<KeyIds> ReadRevoked() const;
   KeyIds ReadKept() const;

@@ -154,6 +154,15 @@ std::string LowerCase(std::string_view text) {
   return lower;
 }
 
+std::string HostOf(const env::Address& address) {
+  const std::string& text = address.text;
+  if (text.starts_with("unix:")) return "localhost";
+  if (text.starts_with('[')) return text.substr(1, text.find_first_of("%]") - 1);
+  std::string host = text.substr(0, text.rfind(':'));
+  if (host.size() > 1 && host.ends_with('.')) host.pop_back();
+  return host;
+}
+
 bool IsFor(const X509* certificate, std::string_view host) {
   const bool brackets = host.starts_with('[') && host.ends_with(']');
   const std::string address =

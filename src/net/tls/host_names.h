@@ -6,12 +6,17 @@
 #include <string_view>
 #include <vector>
 
+#include "src/env/network.h"
 #include "src/net/tls/openssl.h"
 
 namespace cairn::tls {
 
 // Only the letters of ASCII change.
 std::string LowerCase(std::string_view text);
+
+// Whom the certificate at an address must name. Certificates have neither the zone of an IPv6
+// address nor the dot at the end of a full name.
+std::string HostOf(const env::Address& address);
 
 // Whether the certificate is for this name or IP address.
 bool IsFor(const X509* certificate, std::string_view host);

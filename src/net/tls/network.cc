@@ -19,31 +19,7 @@
 namespace cairn::tls {
 namespace {
 
-constexpr char kSourceFlag[] = "--peer-skip-client-san-verification";
-
-// A member serves with the certificate with which it dials, unless it has a second one. So one that no
-// server could use is a client's. etcd admits it, and with it each client of a shared CA.
-bool IsMereClient(const Settings& settings, const X509* certificate) {
-  if (!settings.client_cert_file.empty() || !settings.allowed_common_names.empty() ||
-      !settings.allowed_host_names.empty())
-    return false;
-  // The check of the chain has decoded the extensions, so this changes nothing.
-  const uint32_t usages = X509_get_extended_key_usage(const_cast<X509*>(certificate));
-  return !NamesHosts(certificate) || (usages & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0;
-}
-
 env::Address Inner(const env::Address& address) { return {address.text.substr(kPrefix.size())}; }
-
-// Whom the certificate at an address must name. Certificates have neither the zone of an IPv6
-// address nor the dot at the end of a full name.
-std::string HostOf(const env::Address& address) {
-  const std::string& text = address.text;
-  if (text.starts_with("unix:")) return "localhost";
-  if (text.starts_with('[')) return text.substr(1, text.find_first_of("%]") - 1);
-  std::string host = text.substr(0, text.rfind(':'));
-  if (host.size() > 1 && host.ends_with('.')) host.pop_back();
-  return host;
-}
 
 class SecureStream final : public env::Stream {
  public:
@@ -143,10 +119,7 @@ class SecureListener final : public env::Listener {
       return HandOver(id);
     }
     if (IsMereClient(settings, certificate)) {
-      Warn(from, {SubjectOf(certificate),
-                  "it is a client's, because it names no host or lacks serverAuth; if it is a "
-                  "member's, name it in --peer-cert-allowed-cn",
-                  kSourceFlag});
+      Warn(from, {SubjectOf(certificate), kMereClient, kSourceFlag});
       return Drop(Take(id));
     }
     const std::string address = HostOf({from});

@@ -27,6 +27,15 @@ bool SomeHostHas(const Resolver& resolver, const std::vector<std::string>& hosts
 
 }  // namespace
 
+bool IsMereClient(const Settings& settings, const X509* certificate) {
+  if (!settings.client_cert_file.empty() || !settings.allowed_common_names.empty() ||
+      !settings.allowed_host_names.empty())
+    return false;
+  // The check of the chain has decoded the extensions, so this changes nothing.
+  const uint32_t usages = X509_get_extended_key_usage(const_cast<X509*>(certificate));
+  return !NamesHosts(certificate) || (usages & (XKU_SSL_SERVER | XKU_ANYEKU)) == 0;
+}
+
 void SourceCheck::Check(const X509* certificate, const std::string& address, Done done) {
   if (!NamesHosts(certificate) || IsFor(certificate, address)) return done(true);
   Question question{address, HostNamesOf(certificate)};

@@ -17,6 +17,15 @@
 
 namespace cairn::tls {
 
+inline constexpr char kSourceFlag[] = "--peer-skip-client-san-verification";
+
+// A member serves with the certificate with which it dials, unless it has a second one. So one that no
+// server could use is a client's. etcd admits it, and with it each client of a shared CA.
+bool IsMereClient(const Settings& settings, const X509* certificate);
+inline constexpr char kMereClient[] =
+    "it is a client's, because it names no host or lacks serverAuth; if it is a member's, name it "
+    "in --peer-cert-allowed-cn";
+
 class SourceCheck {
  public:
   using Done = absl::AnyInvocable<void(bool fits)>;

@@ -29,8 +29,13 @@ Disks Measure(env::FileSystem& files,
 
 }  // namespace
 
-HostMonitor::HostMonitor(env::Env env, env::Network& clients, const config::Config& config)
-    : env_(env), name_(config.name), clients_(clients), peers_(env.network) {
+HostMonitor::HostMonitor(env::Env env, env::Network& clients, const config::Config& config,
+                         RestartWatch::Trial trial)
+    : env_(env),
+      name_(config.name),
+      clients_(clients),
+      peers_(env.network),
+      trial_(std::move(trial)) {
   Poll();
 }
 
@@ -41,11 +46,23 @@ void HostMonitor::WatchDisks(const std::string& data, const std::string& log) {
   worker_ = env_.executor.NewWorker("host-monitor", env::Priority::kOrdinary);
 }
 
+void HostMonitor::WatchRestart(const std::string& name, RestartWatch::AskForReport ask) {
+  if (trial_) restart_.emplace(env_.executor, name, std::move(trial_), std::move(ask));
+}
+
+void HostMonitor::Describe(cairnpb::Vitals* vitals) const {
+  vitals->mutable_machine()->MergeFrom(machine_);
+  if (restart_) monitor::AddEvidence(restart_->evidence(), vitals);
+}
+
 void HostMonitor::Poll() {
   const env::Time now = env_.executor.Now();
   ReadCertificates();
   MeasureLater();
-  log_.Follow(monitor::RisksOfMachine(name_, machine_, env_.executor.UnixNanos() / 1'000'000), now);
+  monitor::Risks risks =
+      monitor::RisksOfMachine(name_, machine_, env_.executor.UnixNanos() / 1'000'000);
+  if (restart_) restart_->AddRisks(&risks);
+  log_.Follow(risks, now);
   timer_.At(now + kHostPollInterval, [this] { Poll(); });
 }
 

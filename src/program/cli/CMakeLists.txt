@@ -1,7 +1,8 @@
-cairn_library(cli SOURCES command_line.cc old_stores.cc services.cc standalone_command.cc
-  DEPS cairn_data_node cairn_env_child cairn_operations cairn_services)
+cairn_library(cli SOURCES command_line.cc old_stores.cc services.cc standalone_command.cc start_trial.cc
+  DEPS cairn_data_node cairn_env_child cairn_env_posix cairn_operations cairn_services)
 target_compile_definitions(cairn_cli PUBLIC CAIRN_VERSION="${PROJECT_VERSION}")
-cairn_test(cli_test SOURCES address_test.cc command_line_test.cc flags_test.cc settings_test.cc DEPS cairn_cli cairn_env_posix)
+cairn_test(cli_test SOURCES address_test.cc command_line_test.cc flags_test.cc settings_test.cc
+  start_trial_test.cc DEPS cairn_cli cairn_env_posix cairn_env_sim)
 
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 # The binary: build/PRESET/cairn.

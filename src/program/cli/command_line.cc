@@ -8,7 +8,9 @@
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/member/log_folder.h"
 #include "src/config/data_dir.h"
+#include "src/env/posix/file.h"
 #include "src/operations/backups/commands/backup_command.h"
 #include "src/operations/backups/commands/repository_command.h"
 #include "src/operations/declare/apply_command.h"
@@ -299,6 +301,7 @@ Result<Settings> ReadSettings(const FlagValues& given, env::FileSystem& files,
   const auto is_new = config::DataDir::IsNew(files, *config);
   const bool begins = is_new.ok() && *is_new;
   if (begins) config = config::MakeConfig(*values, look_up);
+  config->real_path = env::posix::RealPath;
   if (Status s = ConfigureServices(*values, read, &*config); !s.ok()) return s;
   if (begins) {
     if (Status s = config::DataDir::CheckPlaceBefore(files, *config); !s.ok()) return s;
@@ -405,6 +408,11 @@ std::span<const frontend::Command> AllCommands() {
     return all;
   }();
   return kCommands;
+}
+
+Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
+  if (wal_dir.empty()) return OkStatus();
+  return member::CheckLogPlace(env::posix::RealPath(data_dir), env::posix::RealPath(wal_dir));
 }
 
 Status WithHelp(const Status& mistake, const frontend::Command& command) {

@@ -35,6 +35,8 @@ struct Request {
 Result<Request> ReadCommandLine(std::span<const std::string> arguments,
                                 config::Environment environment, env::FileSystem& files,
                                 const membership::LookUp& look_up = nullptr);
+// Whether the log may be there. It compares resolved paths, so spelling and links do not matter.
+Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir);
 // Adds where to find help.
 Status WithHelp(const Status& mistake, const frontend::Command& command);
 

@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "src/base/log.h"
-#include "src/cluster/member/log_folder.h"
 #include "src/cluster/monitor/words.h"
 #include "src/cluster/version/version.h"
 #include "src/config/data_dir.h"
@@ -49,6 +48,7 @@
 #include "src/program/cli/command_line.h"
 #include "src/program/cli/old_stores.h"
 #include "src/program/cli/services.h"
+#include "src/program/cli/start_trial.h"
 #include "src/program/server/first_start.h"
 #include "src/program/server/joining.h"
 #include "src/program/server/old_cluster.h"
@@ -153,9 +153,9 @@ Status SwitchToPromotedStores(const config::Config& config) {
 // One run of a member. The process may restart itself, see main().
 class Life {
  public:
-  explicit Life(config::Config config) : config_(std::move(config)) {
+  Life(config::Config config, StartTrial trial)
+      : config_(std::move(config)), trial_(std::move(trial)) {
     config_.speaks.highest = version::Version(CAIRN_FORMAT_VERSION);
-    config_.real_path = env::posix::RealPath;
   }
 
   int Run() {
@@ -245,7 +245,8 @@ class Life {
                         {env::posix::AddressesOf, env::posix::NameOf});
     if (!network.ok()) return network.status();
     peer_network_ = *std::move(network);
-    host_monitor_ = std::make_unique<status::HostMonitor>(peers(), *client_network_, config_);
+    host_monitor_ =
+        std::make_unique<status::HostMonitor>(peers(), *client_network_, config_, trial_);
     return OkStatus();
   }
 
@@ -395,6 +396,7 @@ class Life {
   }
 
   config::Config config_;
+  const StartTrial trial_;
   logging::LogNames names_;
   env::posix::RealEnv real_;
   env::posix::RealLoops loops_{real_};
@@ -413,14 +415,6 @@ class Life {
   bool from_etcd_ = false;  // this run has converted the files of etcd
   bool stopping_ = false;
 };
-
-int Serve(config::Config config) { return Life(std::move(config)).Run(); }
-
-// Compares resolved paths, so that spelling and links do not matter.
-Status CheckPlaces(const std::string& data_dir, const std::string& wal_dir) {
-  if (wal_dir.empty()) return OkStatus();
-  return member::CheckLogPlace(env::posix::RealPath(data_dir), env::posix::RealPath(wal_dir));
-}
 
 Result<frontend::NewMember> ReadNewMember(std::span<const std::string> flags) {
   const auto config = config::ReadMemberFlags(flags, env::posix::AddressesOf);
@@ -482,7 +476,7 @@ int Main(const std::vector<std::string>& arguments, const std::vector<std::strin
                             : CheckPlaces(request->folder.data_dir, request->folder.wal_dir);
   if (!places.ok()) return Complain(places.message(), kBadCommandLine);
   if (serve) {
-    const int status = Serve(std::move(request->config));
+    const int status = Life(std::move(request->config), {arguments, environment}).Run();
     // As etcd does. Supervisors do not start such a member again.
     return status == kRemoved && request->as_etcd ? 0 : status;
   }

@@ -19,6 +19,7 @@
 #include "src/config/data_dir.h"
 #include "src/config/descriptors.h"
 #include "src/config/memory.h"
+#include "src/env/loops.h"
 #include "src/env/timer.h"
 #include "src/net/http/server.h"
 #include "src/net/tls/network.h"
@@ -122,9 +123,7 @@ class MachineFigures final : public frontend::Running {
   MachineFigures(const status::HostMonitor& host_monitor, const MemoryPool& memory)
       : host_monitor_(host_monitor), memory_(memory) {}
 
-  void Describe(cairnpb::Vitals* vitals) const override {
-    vitals->mutable_machine()->MergeFrom(host_monitor_.machine());
-  }
+  void Describe(cairnpb::Vitals* vitals) const override { host_monitor_.Describe(vitals); }
   void AddMetrics(frontend::MetricsText* page) const override {
     host_monitor_.AddMetrics(page);
     AddMemoryMetrics(memory_, page);
@@ -238,6 +237,12 @@ Status ServerImpl::Start() {
   // From the next turn on the member may vote and acknowledge. If it loses its log later, the
   // folder must already show that it took part.
   if (Status s = dir_->MarkComplete(); !s.ok()) return s;
+  host_monitor_.WatchRestart(dir_->identity().name, [this](auto done) {
+    const auto report = [this] {
+      return port_->front_end().first() != nullptr ? status_->CurrentReport() : cairnpb::Report();
+    };
+    env::Ask<cairnpb::Report>(env_.executor, host_->executor(), report, std::move(done));
+  });
   log::Info("member started", {{"name", dir_->identity().name},
                                {"member-id", dir_->identity().self},
                                {"cluster-id", dir_->identity().cluster},

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/base/invalid.h"
+#include "src/base/log.h"
 #include "src/base/memory_pool.h"
 #include "src/base/quoted.h"
 #include "src/cluster/member/host_view.h"
@@ -97,33 +98,47 @@ class RunningObjects final : public frontend::Running {
   const std::string zone_;
 };
 
-Status CheckMasterKeyFile(const frontend::Process& process, const NodeOptions& node) {
-  const std::string& file = node.session.master_key_file;
-  if (file.empty()) return OkStatus();
-  std::vector<std::string> folders = node.disks;
-  folders.push_back(process.config.data_dir);
+// Returns the master keys, if there is a file of them. `folders` are the disks in use.
+Result<MasterKeys> CheckObjectFiles(const ObjectsConfig& store, std::vector<std::string> folders,
+                                    const config::Common& member, env::FileSystem& files) {
+  const auto real_path = member.real_path;
+  for (const std::string& disk : store.disks) {
+    const Status place = config::CheckDiskPlace(files, real_path(member.data_dir), real_path(disk));
+    if (!place.ok()) return place;
+  }
+  const std::string& file = store.master_key_file;
+  if (file.empty()) return MasterKeys();
+  folders.push_back(member.data_dir);
   for (const std::string& folder : folders) {
-    if (!process.config.real_path(file).starts_with(process.config.real_path(folder) + "/"))
-      continue;
+    if (!real_path(file).starts_with(real_path(folder) + "/")) continue;
     return Invalid("--master-key-file is in " + Quoted(folder) +
                    ", so it would be stolen or lost with the data; move it elsewhere");
   }
-  return ReadMasterKeys(process.env.files, file).status();
+  return ReadMasterKeys(files, file);
+}
+
+// A member also starts without the cluster's master key, but then serves no object or file.
+Status CheckNextStart(const ObjectsConfig& store, const config::Common& member,
+                      env::FileSystem& files, const cairnpb::Report& report) {
+  const Result<MasterKeys> keys = CheckObjectFiles(store, store.disks, member, files);
+  if (!keys.ok()) return keys.status();
+  const std::string& needed = report.objects().master_key();
+  const auto is_needed = [&](const MasterKey& key) { return log::Hex(key.id) == needed; };
+  if (needed.empty() || std::ranges::any_of(*keys, is_needed)) return OkStatus();
+  if (keys->empty() && !member.writes_objects) return OkStatus();
+  return Invalid("objects and files are encrypted with the master key " + needed +
+                 ", but --master-key-file " + (keys->empty() ? "is not given" : "lacks it"));
 }
 
 Result<std::unique_ptr<frontend::Running>> StartObjects(const ObjectsConfig& store, size_t cores,
                                                         bool has_gateway,
                                                         const frontend::Process& process) {
-  const auto real_path = process.config.real_path;
   NodeOptions options = NodeOptionsOf(store, cores, has_gateway, process);
   if (store.default_disk)
     options.disks = {config::PlaceDefaultDisk(process.env.files, process.config.data_dir)};
-  for (const std::string& disk : store.disks) {
-    const Status place = config::CheckDiskPlace(
-        process.env.files, real_path(process.config.data_dir), real_path(disk));
-    if (!place.ok()) return place;
-  }
-  if (Status s = CheckMasterKeyFile(process, options); !s.ok()) return s;
+  const Result<MasterKeys> keys =
+      CheckObjectFiles(store, options.disks, process.config, process.env.files);
+  if (!keys.ok()) return keys.status();
   // Without a gateway, it only lends that one's part.
   if (!store.disks.empty() && !has_gateway)
     process.budget.pool->Add("s3", SpareClientBytes(process.budget));
@@ -148,6 +163,7 @@ Result<frontend::Setup> ConfigureObjects(size_t cores,
   if (!store.ok()) return store.status();
   frontend::Setup setup{.add_store_kinds = AddStoreKind,
                         .add_risks = AddRisksOfStore,
+                        .check_files = std::bind_front(CheckNextStart, *store, *member),
                         .start = std::bind_front(StartObjects, *store, cores, has_gateway(values)),
                         .home = kStoreName};
   if (store->disks.empty()) return setup;

@@ -10,6 +10,7 @@
 #include "src/base/quoted.h"
 #include "src/env/file.h"
 #include "src/net/tls/network.h"
+#include "src/net/tls/trial.h"
 #include "src/services/s3/protocol/hashes.h"
 #include "src/store/auth/login/base64.h"
 #include "src/store/auth/login/digest.h"
@@ -50,20 +51,34 @@ std::string CodeFlow::Nonce() const {
   return auth::ToBase64(auth::View(auth::HmacSha256(verifier, "nonce")));
 }
 
-Result<std::unique_ptr<Provider>> Provider::Make(const env::Env& env, ProviderSettings settings) {
-  std::unique_ptr<Provider> made(new Provider(env, std::move(settings)));
+namespace {
+
+tls::Settings TrustOf(const ProviderSettings& settings) {
   tls::Settings trust;
-  trust.ca_file = made->settings_.ca_file;
+  trust.ca_file = settings.ca_file;
   trust.protocols = {"http/1.1"};
-  auto network = tls::Wrap(env, trust);
-  if (!network.ok())
-    return Invalid(
-        absl::StrReplaceAll(network.status().message(), {{"--trusted-ca-file", "ca-file"}}));
-  made->network_ = *std::move(network);
-  for (const auto* path :
-       {&made->settings_.client_secret_file, &made->settings_.bearer_token_file}) {
-    if (const auto secret = made->ReadSecret(*path); !secret.ok()) return secret.status();
+  return trust;
+}
+
+}  // namespace
+
+Status Provider::CheckFiles(env::FileSystem& files, const ProviderSettings& settings) {
+  if (const Status s = tls::TryFiles(files, TrustOf(settings)); !s.ok())
+    return Invalid(absl::StrReplaceAll(s.message(), {{"--trusted-ca-file", "ca-file"}}));
+  for (const auto* path : {&settings.client_secret_file, &settings.bearer_token_file}) {
+    const Status read = path->empty() ? OkStatus() : env::ReadWholeFile(files, *path).status();
+    if (!read.ok())
+      return Invalid("cannot use the provider " + Quoted(settings.name) + ": " + read.message());
   }
+  return OkStatus();
+}
+
+Result<std::unique_ptr<Provider>> Provider::Make(const env::Env& env, ProviderSettings settings) {
+  if (Status s = CheckFiles(env.files, settings); !s.ok()) return s;
+  auto network = tls::Wrap(env, TrustOf(settings));
+  if (!network.ok()) return network.status();
+  std::unique_ptr<Provider> made(new Provider(env, std::move(settings)));
+  made->network_ = *std::move(network);
   return made;
 }
 

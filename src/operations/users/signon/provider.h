@@ -29,6 +29,8 @@ class Provider {
  public:
   // Reads the files of `settings`. The network of `env` has no TLS.
   static Result<std::unique_ptr<Provider>> Make(const env::Env& env, ProviderSettings settings);
+  // Fails where Make would.
+  static Status CheckFiles(env::FileSystem& files, const ProviderSettings& settings);
   const ProviderSettings& settings() const { return settings_; }
 
   env::Routine<Status> CheckSignature(const WebToken& token);

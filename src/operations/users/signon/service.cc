@@ -374,6 +374,12 @@ Result<frontend::Setup> ConfigureSignOn(const config::FlagValues& values, config
   }
   if (!providers.ok()) return FaultOfFile(providers.status());
   frontend::Setup setup;
+  setup.check_files = [all = *providers](env::FileSystem& files, const cairnpb::Report&) {
+    for (const ProviderSettings& settings : all) {
+      if (Status s = Provider::CheckFiles(files, settings); !s.ok()) return FaultOfFile(s);
+    }
+    return OkStatus();
+  };
   setup.start = std::bind_front(StartSignOn, *std::move(providers));
   return setup;
 }

@@ -18,6 +18,7 @@
 #include "src/cluster/monitor/risks.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/net/tls/network.h"
+#include "src/net/tls/trial.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/console/page_files.h"
 #include "src/services/frontend/metrics_text.h"
@@ -105,6 +106,11 @@ void AddGatewayMetrics(const GatewayStats& stats, frontend::MetricsText* page) {
 
 using config::S3Config;
 
+Status WithFlagsOfS3(const Status& of_tls) {
+  return {of_tls.code(), absl::StrReplaceAll(of_tls.message(), {{"--cert-file", "--s3-cert-file"},
+                                                                {"--key-file", "--s3-key-file"}})};
+}
+
 HostedGatewayOptions OptionsOf(const S3Config& s3, size_t cores, const frontend::Process& process) {
   HostedGatewayOptions options{.listen = s3.listen, .pool = process.budget.pool};
   GatewayOptions& gateway = options.gateway;
@@ -117,9 +123,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, size_t cores, const frontend:
                      const env::Env& env) -> Result<std::unique_ptr<env::Network>> {
     auto network = tls::Wrap(env, settings, limits);
     if (network.ok() || !own) return network;
-    return Status(network.status().code(), absl::StrReplaceAll(network.status().message(),
-                                                               {{"--cert-file", "--s3-cert-file"},
-                                                                {"--key-file", "--s3-key-file"}}));
+    return WithFlagsOfS3(network.status());
   };
   gateway.domain = s3.domain;
   gateway.cors_origins = s3.cors_origins;
@@ -185,9 +189,15 @@ Result<frontend::Setup> ConfigureS3(const std::vector<OwnPath>& own_paths, size_
   auto s3 = config::ReadS3(values, member);
   if (!s3.ok()) return s3.status();
   if (Status s = config::ReadInitialKey(values, text_of, &*s3); !s.ok()) return s;
-  return frontend::Setup{.add_risks = AddRisksOfS3,
-                         .start = std::bind_front(StartS3, *s3, own_paths, cores),
-                         .home = objects::kStoreName};
+  frontend::Setup setup{.add_risks = AddRisksOfS3,
+                        .start = std::bind_front(StartS3, *s3, own_paths, cores),
+                        .home = objects::kStoreName};
+  if (s3->listen.empty() || s3->tls.cert_file == member->client_tls.cert_file) return setup;
+  setup.check_files = [settings = s3->tls](env::FileSystem& files, const cairnpb::Report&) {
+    const Status tried = tls::TryFiles(files, settings);
+    return tried.ok() ? tried : WithFlagsOfS3(tried);
+  };
+  return setup;
 }
 
 }  // namespace

@@ -9,7 +9,7 @@ if(CAIRN_SANITIZE STREQUAL thread)
   target_compile_options(cairn_auth_credentials PRIVATE -U__SANITIZE_THREAD__ -D_GLIBCXX_TSAN=1)
 endif()
 
-cairn_library(auth_login SOURCES login.cc DEPS cairn_auth_credentials cairn_auth)
+cairn_library(auth_login SOURCES key_files.cc login.cc DEPS cairn_auth_credentials cairn_auth)
 cairn_test(auth_login_test
   SOURCES bcrypt_test.cc jwt_test.cc login_test.cc passwords_test.cc signing_key_test.cc simple_tokens_test.cc
     token_cache_test.cc

@@ -6,9 +6,9 @@
 #include "src/base/checksum.h"
 #include "src/base/mutation.h"
 #include "src/base/wire.h"
-#include "src/env/file.h"
 #include "src/env/loops.h"
 #include "src/store/auth/login/jwt.h"
+#include "src/store/auth/login/key_files.h"
 #include "src/store/auth/login/simple_tokens.h"
 #include "src/store/auth/login/temporary_password.h"
 #include "src/store/auth/rights.h"
@@ -30,28 +30,6 @@ Status InvalidToken() {
   return {StatusCode::kUnauthenticated, Reason::kInvalidAuthToken, "invalid auth token"};
 }
 
-// Reads a file named in --auth-token. No name: an empty text.
-Result<std::string> ReadKey(env::FileSystem& files, const std::string& option,
-                            const std::string& path) {
-  if (path.empty()) return std::string();
-  auto text = env::ReadWholeFile(files, path);
-  if (text.ok()) return text;
-  return Status(StatusCode::kInvalidArgument,
-                "--auth-token: " + option + ": " + text.status().message());
-}
-
-Result<SigningKey> ReadKeys(const env::Env& env, const JwtOptions& jwt) {
-  const auto public_key = ReadKey(env.files, "pub-key", jwt.public_key_file);
-  if (!public_key.ok()) return public_key.status();
-  const auto private_key = ReadKey(env.files, "priv-key", jwt.private_key_file);
-  if (!private_key.ok()) return private_key.status();
-  auto key = SigningKey::Make(jwt.sign_method, *public_key, *private_key);
-  if (!key.ok()) {
-    return Status(StatusCode::kInvalidArgument, "--auth-token: " + key.status().message());
-  }
-  return key;
-}
-
 }  // namespace
 
 Logins::Logins(env::Executor& executor, const LoginOptions& options)
@@ -62,7 +40,7 @@ Logins::Logins(env::Executor& executor, const LoginOptions& options)
 Result<std::unique_ptr<Logins>> Logins::Make(const env::Env& env, const LoginOptions& options) {
   std::unique_ptr<Logins> logins(new Logins(env.executor, options));
   if (!options.jwt) return logins;
-  auto key = ReadKeys(env, *options.jwt);
+  auto key = ReadSigningKey(env.files, *options.jwt);
   if (!key.ok()) return key.status();
   logins->key_.emplace(*std::move(key));
   return logins;
