@@ -10,7 +10,8 @@ cairn_library(backup
     repository/needed_key.cc repository/file_place.cc transfer/attached_bytes.cc transfer/bytes_hold.cc
   DEPS cairn_archive cairn_blocks_proto cairn_monitor cairn_retention cairn_s3_link absl::str_format absl::time ${ZSTD}
     cairn_objects_cipher cairn_env_sharing)
-cairn_test(backup_chain_test SOURCES repository/chain_test.cc DEPS cairn_backup cairn_env_sim)
+cairn_test(backup_chain_test SOURCES repository/chain_test.cc repository/folder_place_test.cc
+  DEPS cairn_backup cairn_env_sim)
 cairn_library(backup_service
   SOURCES wiring/access.cc wiring/backup_flags.cc wiring/helper.cc wiring/member_job.cc
     wiring/own_cluster.cc wiring/service.cc wiring/scheduling.cc
