@@ -251,6 +251,20 @@ class Standalone(unittest.TestCase):
         self.assertFalse(self.passes(f"{script} | sh -s ready local"))
         self.assertNotRegex(self.server.log_text(), "hush|change-this")
 
+    def test_a_site_that_takes_no_writes_starts_and_puts_its_changes_off(self):
+        def standby(*words):
+            done = run_cairn("standby", *words, f"--endpoints=unix://{self.folder}/cairn-{self.ports[0]}/client")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        variables = {"MINIO_ROOT_USER": "admin", "MINIO_DEFAULT_BUCKETS": "box",
+                     "ETCD_BACKUP_REPOSITORY": str(self.folder / "backups")}
+        self.start(MINIO_ROOT_PASSWORD="the-old-one", **variables)
+        standby("hand-over", "--yes")
+        self.start(MINIO_ROOT_PASSWORD="the-new-one", **variables)
+        self.assertIn("put off: update the key minio-root", self.server.log_text())
+        standby("resume")
+        wait_for(lambda: self.client("admin", "the-new-one").get("box").status == 200, "the new password works",
+                 explain=self.server.log_text)
+
     def test_the_well_known_key_stays_away_from_other_keys_and_from_data(self):
         def run(*words):
             done = run_cairn(*words, f"--endpoints=unix://{self.folder}/cairn-{self.ports[0]}/client")

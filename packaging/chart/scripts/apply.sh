@@ -23,9 +23,17 @@ if [ -n "$CLOSING" ]; then
   # This also waits until the member's own port answers.
   apply "$TMPDIR/closing" "$@"
 fi
+status=0
 if [ -n "$APPLY_FILE" ]; then
-  apply "$APPLY_FILE" "$@"
+  apply "$APPLY_FILE" "$@" || status=$?
 fi
+# A standby takes no writes. Its pods must be ready anyway, or nobody could upgrade or promote it.
+while [ $status = 3 ]; do
+  touch "$TMPDIR/applied"
+  status=0
+  apply "$APPLY_FILE" --when-writable "$@" || status=$?
+done
+[ $status = 0 ] || exit $status
 touch "$TMPDIR/applied"
 sleep infinity &
 wait

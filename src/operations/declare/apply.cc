@@ -1,5 +1,8 @@
 #include "src/operations/declare/apply.h"
 
+#include <algorithm>
+
+#include "proto/etcd/rpc.pb.h"
 #include "src/operations/settings/calls.h"
 #include "src/operations/users/user_calls.h"
 #include "src/services/frontend/auth_calls.h"
@@ -8,6 +11,7 @@
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
 #include "src/services/s3/wiring/webhook_command.h"
+#include "src/store/alarm/alarms.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::declare {
@@ -111,6 +115,7 @@ class StepRunner {
 struct Progress {
   bool began = false;
   size_t changes = 0;
+  std::vector<std::string> left;  // the texts of the last plan's steps that are not done
   size_t fewest_steps = SIZE_MAX;
   int refusals = 0;  // since the plan has last become shorter
 };
@@ -126,6 +131,10 @@ Status Attempt(const Declaration& all, frontend::RootClient& cluster, const Appl
     progress->fewest_steps = plan->steps.size();
     progress->refusals = 0;
   }
+  progress->left.clear();
+  for (const Step& step : plan->steps) {
+    if (!step.text.empty()) progress->left.push_back(step.text);
+  }
   for (const Step& step : plan->steps) {
     progress->began = true;
     if (const Status s = options.dry_run ? OkStatus() : StepRunner(cluster, options).Run(step);
@@ -135,23 +144,42 @@ Status Attempt(const Declaration& all, frontend::RootClient& cluster, const Appl
     if (step.text.empty()) continue;
     frontend::Say((options.dry_run ? "would " : "done: ") + step.text);
     ++progress->changes;
+    progress->left.erase(progress->left.begin());
   }
   return OkStatus();
 }
 
 }  // namespace
 
-Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options) {
+Result<bool> IsFenced(frontend::RootClient& cluster) {
+  const auto status = frontend::ParseAnswer<etcdserverpb::AlarmResponse>(
+      cluster.Ask("/etcdserverpb.Maintenance/Alarm", {}));
+  if (!status.ok()) return status.status();
+  return std::ranges::any_of(status->alarms(), [](const etcdserverpb::AlarmMember& each) {
+    return alarm::Type{static_cast<int32_t>(each.alarm())} == alarm::Type::kFenced;
+  });
+}
+
+Result<bool> Apply(const Declaration& all, frontend::RootClient& cluster,
+                   const ApplyOptions& options) {
   for (Progress progress;;) {
     const Status s = Attempt(all, cluster, options, &progress);
     if (s.ok() && progress.changes == 0) frontend::Say("nothing to change");
-    if (s.ok()) return OkStatus();
+    if (s.ok()) return true;
+    // The plan may also fail, because a standby has another site's objects.
+    const bool refused = progress.began || !(IsOutage(s) || options.dry_run);
+    if (const Result<bool> fenced = refused ? IsFenced(cluster) : false; fenced.ok() && *fenced) {
+      for (const std::string& text : progress.left) frontend::Say("put off: " + text);
+      frontend::Complain(s.message(), 0);
+      return false;
+    }
     const bool hopeless = s.code() == StatusCode::kUnauthenticated && !progress.began;
     if (hopeless || (!IsOutage(s) && ++progress.refusals == kMostRefusals) || !options.wait(s))
-      return {s.code(),
-              s.message() + (progress.began
-                                 ? ". Earlier changes stay, and a repetition goes on from there"
-                                 : ". Nothing was changed")};
+      return Status{
+          s.code(),
+          s.message() + (progress.began
+                             ? ". Earlier changes stay, and a repetition goes on from there"
+                             : ". Nothing was changed")};
   }
 }
 

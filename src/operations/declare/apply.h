@@ -18,7 +18,12 @@ struct ApplyOptions {
   Login login;
 };
 
-// Prints each change. The steps begin only when the whole declaration fits the cluster.
-Status Apply(const Declaration& all, frontend::RootClient& cluster, const ApplyOptions& options);
+// Whether it is a site that takes no writes, such as a standby.
+Result<bool> IsFenced(frontend::RootClient& cluster);
+
+// Prints each change. The steps begin only when the whole declaration fits the cluster. False: the
+// cluster takes no writes, so the rest is put off.
+Result<bool> Apply(const Declaration& all, frontend::RootClient& cluster,
+                   const ApplyOptions& options);
 
 }  // namespace cairn::declare

@@ -38,7 +38,7 @@ Sources SourcesOf(const frontend::Invocation& call) {
 
 Result<int> ApplyDeclaration(const Declaration& all, frontend::Invocation call,
                              const std::function<bool()>& gives_up) {
-  constexpr env::Duration kBetweenNotes = env::seconds(10);
+  constexpr env::Duration kBetweenNotes = env::seconds(10), kBetweenLooksAtFence = env::seconds(2);
   const env::Duration timeout = config::ParseDuration(call.Get("wait")).value_or(env::Duration(-1));
   if (timeout < env::Duration(0)) return Invalid("--wait needs a time such as 30s or 10m");
   if (all.root && !call.Has("user") && call.Variable("ETCDCTL_USER").empty()) {
@@ -49,6 +49,15 @@ Result<int> ApplyDeclaration(const Declaration& all, frontend::Invocation call,
   if (!cluster.ok()) return cluster.status();
   env::posix::RealEnv real;
   env::posix::Loop& loop = real.loop();
+  const auto pause = [&loop](env::Duration time) {
+    const env::Time until = loop.NowExact() + time;
+    while (loop.NowExact() < until) loop.RunTurn(until - loop.NowExact());
+  };
+  while (call.On("when-writable")) {
+    const Result<bool> fenced = IsFenced(**cluster);
+    if (fenced.ok() ? !*fenced : fenced.status().code() == StatusCode::kUnauthenticated) break;
+    pause(kBetweenLooksAtFence);
+  }
   const env::Time began = loop.NowExact();
   env::Time noted = began;
   const auto wait = [&](const Status& why) {
@@ -59,15 +68,14 @@ Result<int> ApplyDeclaration(const Declaration& all, frontend::Invocation call,
       noted = now;
     }
     // Processes that have got in each other's way must not meet again.
-    const env::Time until =
-        now + env::milliseconds(20 + static_cast<int>(loop.random().Next() % 200));
-    while (loop.NowExact() < until) loop.RunTurn(env::milliseconds(20));
+    pause(env::milliseconds(20 + static_cast<int>(loop.random().Next() % 200)));
     return true;
   };
   const client::Options& login = (*cluster)->options();
-  const Status applied =
+  const Result<bool> applied =
       Apply(all, **cluster, {call.On("dry-run"), wait, {login.user, login.password}});
-  return applied.ok() ? 0 : client::Failed(applied);
+  if (!applied.ok()) return client::Failed(applied.status());
+  return *applied ? 0 : kPutOff;
 }
 
 frontend::Command ApplyCommand() {
@@ -82,10 +90,14 @@ processes at once. With authentication on, it needs the role root. See docs/oper
       {{"", "FILE", "", RunApply}},
       {{"",
         {{"dry-run", "", "print the changes, and make none"},
-         {"wait", "TIME", "how long to wait for a cluster that is not ready", "1m"}}},
+         {"wait", "TIME", "how long to wait for a cluster that is not ready", "1m"},
+         {"when-writable", "",
+          "first wait, however long, until a standby or a site that has handed over takes "
+          "writes"}}},
        client::ConnectionFlags()},
       "echo 'buckets: [photos, logs]' | cairn apply -",
-      "0 if it is done. 1 if not; the message says why. 2 if the file or a flag is wrong."};
+      "0 if it is done. 1 if not; the message says why. 2 if the file or a flag is wrong. 3 if the "
+      "cluster takes no writes, so that changes are put off."};
 }
 
 }  // namespace cairn::declare

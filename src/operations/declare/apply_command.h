@@ -8,6 +8,9 @@
 
 namespace cairn::declare {
 
+// The exit status if the cluster takes no writes.
+inline constexpr int kPutOff = 3;
+
 frontend::Command ApplyCommand();
 
 // The real files, and the variables of `call`, which outlives the result.

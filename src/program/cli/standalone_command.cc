@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -72,6 +73,7 @@ class Standalone {
         return s;
     }
     LimitDefaultKey();
+    if (call_.Has("put-off-at")) return ApplyWhenWritable();
     if (Status s = CheckClientUrls(/*closed=*/HasLogin()); !s.ok()) return s;
     if (Status s = ChoosePorts(); !s.ok()) return s;
     if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
@@ -184,6 +186,42 @@ class Standalone {
     return words;
   }
 
+  frontend::Invocation ApplyCall(const std::string& socket) const {
+    // An upgrade may convert the data first.
+    return {.command = &apply_,
+            .verb = apply_.verbs.data(),
+            .environment = call_.environment,
+            .flags = {{"endpoints", socket}, {"wait", "1h"}}};
+  }
+
+  std::string ClientSocket() const { return "unix://" + sockets_ + "/client"; }
+
+  // A standby must start although it refuses the declaration. So a second process waits beside the
+  // server, and ends with it.
+  Status StartPutOff() {
+    env::posix::ChildOptions options;
+    options.program = program_;
+    options.argv = {"cairn", "standalone", folder_, "--put-off-at=" + ClientSocket()};
+    for (const std::string& path : call_.All("apply")) options.argv.push_back("--apply=" + path);
+    options.environment.assign(call_.environment.begin(), call_.environment.end());
+    options.descriptors = {{1, 1}, {2, 2}};
+    auto child = env::posix::Child::Start(options);
+    if (!child.ok()) return child.status();
+    put_off_ = *std::move(child);
+    frontend::Say("the member starts without these changes, and gets them once it takes writes");
+    return OkStatus();
+  }
+
+  Result<int> ApplyWhenWritable() const {
+    frontend::Invocation apply = ApplyCall(call_.Get("put-off-at"));
+    apply.flags.push_back({"when-writable", "true"});
+    for (;;) {
+      Result<int> status =
+          declare::ApplyDeclaration(settings_.declared, apply, [] { return false; });
+      if (!status.ok() || *status != declare::kPutOff) return status;
+    }
+  }
+
   Result<int> Prepare() {
     // With a name of its own, the changes cannot reach another process that has the same port.
     const std::string socket = "unix://" + sockets_ + "/start-" + std::to_string(::getpid());
@@ -199,22 +237,20 @@ class Standalone {
     }
     const auto child = env::posix::Child::Start(options);
     if (!child.ok()) return client::Failed(child.status());
-    const frontend::Command command = declare::ApplyCommand();
-    // An upgrade may convert the data first.
-    const frontend::Invocation apply{.command = &command,
-                                     .verb = command.verbs.data(),
-                                     .environment = call_.environment,
-                                     .flags = {{"endpoints", socket}, {"wait", "1h"}}};
+    const frontend::Invocation apply = ApplyCall(socket);
     Result<int> status = declare::ApplyDeclaration(
         settings_.declared, apply, [&child] { return (*child)->Poll().has_value(); });
-    if (status.ok() && *status == 0) status = CheckClientUrlsWith(apply);
+    const bool put_off = status.ok() && *status == declare::kPutOff;
+    if (put_off || (status.ok() && *status == 0)) status = CheckClientUrlsWith(apply);
     (*child)->Signal(SIGTERM);
     (*child)->Wait();
-    return status;
+    if (!put_off || !status.ok() || *status != 0) return status;
+    const Status started = StartPutOff();
+    return started.ok() ? 0 : client::Failed(started);
   }
 
   int BecomeServer() {
-    const std::string socket = "unix://" + sockets_ + "/client";
+    const std::string socket = ClientSocket();
     std::vector<std::string> words = ServerWords(socket, call_.Variable("ETCD_LISTEN_CLIENT_URLS"));
     // The flag includes these URLs, but the server would log that it ignores them.
     ::unsetenv("ETCD_LISTEN_CLIENT_URLS");
@@ -238,7 +274,9 @@ class Standalone {
   const std::string program_ = env::posix::RealPath("/proc/self/exe");
   declare::MinioSettings settings_;
   env::posix::PosixFileSystem files_;
+  const frontend::Command apply_ = declare::ApplyCommand();
   std::string sockets_;
+  std::unique_ptr<env::posix::Child> put_off_;
 };
 
 Result<int> RunStandalone(const frontend::Invocation& call) {
@@ -268,7 +306,8 @@ MinIO's own data. See docs/operating/apply.md.)",
           "them"},
          {"apply", "FILE", "also apply this file first, as `cairn apply` does"},
          {"json", "", "log in JSON"},
-         {"quiet", "", ""}}}},
+         {"quiet", "", ""},
+         {"put-off-at", "URL", ""}}}},
       "cairn standalone /data --console-address :9001",
       "as for `cairn server`."};
 }
