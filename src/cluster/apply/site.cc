@@ -25,10 +25,12 @@ Result<SiteRecord> SiteRecord::Recovered(uint64_t identity) const {
   SiteRecord next{.number = number + 1, .owner = identity, .formers = formers};
   if (MUTATION("site-recovery-lifts-fence")) return next;
   if (role == SiteRole::kPromoting && is_final) {
+    const std::string which =
+        backup.number != 0 ? "backup " + std::to_string(backup.number) : "the newest backup";
     return Status(StatusCode::kFailedPrecondition,
                   "this standby is being promoted, and has taken over already; start this member "
-                  "once, because it may only need to switch; if it does not, restore backup " +
-                      std::to_string(backup.number) + " with `cairn restore`");
+                  "once, because it may only need to switch; if it does not, restore " +
+                      which + " with `cairn restore`");
   }
   next.fence = fence;
   if (follows()) {

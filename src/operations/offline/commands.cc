@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/base/text.h"
 #include "src/cluster/member/log_folder.h"
 #include "src/config/config.h"
@@ -151,10 +152,17 @@ int Recover(const FolderFlags& flags) {
             "--initial-cluster-state=existing.\n",
       stdout);
   std::fputs(kNoteOnSkip, stdout);
-  std::fputs(
-      "Backups by the cluster's settings pause. The status warns until you set backup-repository "
-      "again, or remove it.\n",
-      stdout);
+  if (plan->site.fence == NodeId()) {
+    std::fputs(
+        "Backups by the cluster's settings pause. The status warns until you set backup-repository "
+        "again, or remove it.\n",
+        stdout);
+  }
+  if (!plan->site.record.follows()) {
+    const Result<uint64_t> identity = ReadClusterIdentity(real.env(), folder);
+    std::printf("A standby of this site follows it again after `cairn standby follow --from=%s`.\n",
+                identity.ok() ? log::Hex(*identity).c_str() : "IDENTITY");
+  }
   std::fputs(place.c_str(), stdout);
   std::fputs(
       NotesOn(flags.services, plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back)

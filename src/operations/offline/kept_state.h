@@ -58,6 +58,7 @@ class KeptState {
   mvcc::Store& store() const { return *store_; }
   const membership::Cluster& cluster() const { return cluster_; }
   const lease::Lessor& lessor() const { return lessor_; }
+  const version::Versions& versions() const { return versions_; }
 
  private:
   KeptState(env::Env env, const OfflineFolder& folder, const datadir::Identity& identity,

@@ -87,7 +87,7 @@ Status AddMembersOfLog(const LoneMemberPlan& plan, Members* members) {
 
 // The first entries of the new cluster. From the first one on, this member alone is the
 // configuration.
-datadir::LogStart FirstLog(const LoneMemberPlan& plan) {
+datadir::LogStart FirstLog(const LoneMemberPlan& plan, uint64_t identity) {
   const NodeId self = plan.found.identity.self;
   datadir::LogStart first = StartLog(kFirstGroup, plan.found, plan, self);
   // Each other member is removed explicitly, even if the state does not know it: it must not come
@@ -102,6 +102,7 @@ datadir::LogStart FirstLog(const LoneMemberPlan& plan) {
   // This member may have been a learner, or about to join. Only a voter accepts writes here.
   first.AddChange({raft::ConfChangeKind::kAddVoter, self}, membership::PromoteCommand(self));
   for (const std::string& command : plan.stores.CommandsFor(kFirstGroup)) first.Add(command);
+  for (const std::string& command : plan.site.CommandsFor(identity)) first.Add(command);
   if (plan.moves) first.Add(membership::UpdateCommand(self, plan.peer_urls));
   if (plan.stores.catalog.map.version() > 0) {
     std::string command;
@@ -192,10 +193,14 @@ Status PlanState(env::Env env, const OfflineFolder& folder, std::vector<std::str
     plan->others.push_back(std::move(member));
   }
   plan->counted = state.store().applied().index;
+  auto site = ReadKeptSite(env, folder, state, plan->keep);
+  if (!site.ok()) return site.status();
+  plan->site = *std::move(site);
   auto stores = PlanStores(env, folder, placement::MapRecords(state.store()).Read(),
                            plan->keep.value - plan->counted.value, skip_sharded, &plan->found);
   if (!stores.ok()) return stores.status();
   plan->stores = *std::move(stores);
+  plan->stores.fence = plan->site.fence;
   plan->revision = state.store().revision();
   plan->keys = state.store().stats().keys;
   const auto me = state.cluster().Find(self);
@@ -223,7 +228,7 @@ std::string WhatTheWitnessKnows(const LoneMemberPlan& plan, raft::EntryId end) {
 // A member that is alone already keeps its configuration and its map of stores. But its directory
 // may be a copy, whose original still runs or has written newer bytes to the disks. So its stores get
 // their commands. The result has only the groups that get some.
-std::vector<datadir::LogStart> LogsOfCommands(const LoneMemberPlan& plan) {
+std::vector<datadir::LogStart> LogsOfCommands(const LoneMemberPlan& plan, uint64_t identity) {
   const NodeId self = plan.found.identity.self;
   std::vector<datadir::LogStart> logs = {StartLog(kFirstGroup, plan.found, plan, self)};
   for (const auto& [group, next] : plan.stores.kept)
@@ -231,21 +236,27 @@ std::vector<datadir::LogStart> LogsOfCommands(const LoneMemberPlan& plan) {
   for (datadir::LogStart& log : logs) {
     for (const std::string& command : plan.stores.CommandsFor(log.group)) log.Add(command);
   }
+  for (const std::string& command : plan.site.CommandsFor(identity)) logs.front().Add(command);
   std::erase_if(logs, [](const datadir::LogStart& log) { return log.entries.empty(); });
   return logs;
 }
 
-datadir::FolderPlan PlanFolder(env::Env env, const OfflineFolder& folder,
-                               const LoneMemberPlan& plan, bool new_cluster) {
+datadir::FolderPlan PlanIds(env::Env env, const LoneMemberPlan& plan, bool new_cluster) {
   datadir::FolderPlan next{.draws_lineage = true, .skips = plan.stores.skips_at.has_value()};
+  if (!plan.alone_already && (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan))))
+    next.cluster = datadir::DrawClusterId(env.executor.random());
+  return next;
+}
+
+datadir::FolderPlan PlanLogs(env::Env env, const OfflineFolder& folder, const LoneMemberPlan& plan,
+                             uint64_t identity) {
+  datadir::FolderPlan next{.skips = plan.stores.skips_at.has_value()};
   if (plan.alone_already) {
-    next.logs = LogsOfCommands(plan);
+    next.logs = LogsOfCommands(plan, identity);
     return next;
   }
-  if (MayHaveLostMembers(plan) || (new_cluster && IsKnownElsewhere(plan)))
-    next.cluster = datadir::DrawClusterId(env.executor.random());
   next.logs = LogsOfStores(plan.stores, plan.found);
-  const LogIndex last = next.logs.emplace_back(FirstLog(plan)).last;
+  const LogIndex last = next.logs.emplace_back(FirstLog(plan, identity)).last;
   next.check_log = [env, &folder, &plan, last] { return CheckLog(env, folder, plan, last); };
   if (env.files.Exists(GroupsFolder(folder)) || plan.stores.catalog.map.version() > 0)
     next.catalog = plan.stores.catalog;
@@ -261,7 +272,8 @@ env::Routine<Status> WriteLoneMember(env::Env env, OfflineFolder folder, LoneMem
   if (!plan.alone_already) {
     if (Status s = RemoveLeftovers(env.files, folder, plan.stores); !s.ok()) co_return s;
     const bool skips = plan.stores.skips_at.has_value();
-    const Status rebuilt = co_await Rebuild(env, folder, found, plan.stores.rebuilt, skips);
+    const Status rebuilt =
+        co_await Rebuild(env, folder, found, plan.stores.rebuilt, skips, plan.stores.fence);
     if (!rebuilt.ok()) co_return rebuilt;
     if (Status s = NoteAllDamage(env, folder, plan); !s.ok()) co_return s;
     // A log that the default store cannot use may still hold the entries of other stores.
@@ -269,13 +281,23 @@ env::Routine<Status> WriteLoneMember(env::Env env, OfflineFolder folder, LoneMem
       if (Status s = writer.PutLogAside(found.log.message()); !s.ok()) co_return s;
     }
   }
-  const datadir::FolderPlan next = PlanFolder(env, folder, plan, new_cluster);
-  co_return co_await writer.Finish(next);
+  if (Status s = MarkRecovering(env.files, folder, plan.site); !s.ok()) co_return s;
+  // The log names the new identity, so that is drawn first.
+  const datadir::FolderPlan ids = PlanIds(env, plan, new_cluster);
+  const Status renewed = co_await writer.Finish(ids);
+  if (!renewed.ok()) co_return renewed;
+  const Result<uint64_t> identity = ReadClusterIdentity(env, folder);
+  if (!identity.ok()) co_return identity.status();
+  const datadir::FolderPlan logs = PlanLogs(env, folder, plan, *identity);
+  const Status written = co_await writer.Finish(logs);
+  if (!written.ok()) co_return written;
+  co_return EndRecovering(env.files, folder);
 }
 
 std::string DescribeAlone(const LoneMemberPlan& plan) {
   const std::string alone = "This member is the only one already";
-  if (LogsOfCommands(plan).empty()) return alone + ": there is nothing to do.\n";
+  if (!plan.stores.skips_at && plan.stores.commands.empty())
+    return alone + ": there is nothing to do.\n";
   const bool freezes = std::ranges::any_of(plan.stores.KeptKinds(), [&](const std::string& kind) {
     return plan.stores.commands.contains(kind);
   });
@@ -302,8 +324,8 @@ Result<LoneMemberPlan> PlanLoneMember(env::Env env, const OfflineFolder& folder,
     return s;
   plan.witnessed = witness::ReadLastWord(env.files, folder.data_dir + "/member");
   const bool stores_due = !plan.stores.rebuilt.empty() || !plan.stores.sharded_waiting.empty();
-  plan.alone_already =
-      plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves && !stores_due;
+  plan.alone_already = plan.others.empty() && !plan.log_anew && i.whole() && !plan.moves &&
+                       !stores_due && !plan.site.interrupted;
   return plan;
 }
 
@@ -311,7 +333,7 @@ std::string Describe(const LoneMemberPlan& plan) {
   const Inspection& i = plan.found;
   const auto number = [](auto v) { return std::to_string(v.value); };
   std::string out = Describe(i) + "\n";
-  if (plan.alone_already) return out + DescribeAlone(plan);
+  if (plan.alone_already) return out + DescribeAlone(plan) + Describe(plan.site);
   const LogIndex applied = i.point->applied.index;
   const raft::EntryId end = plan.log_anew ? i.point->applied : EntryAt(i.shape, plan.keep);
   const LogIndex committed = std::max(applied, std::min(i.hard_state.commit, plan.keep));
@@ -355,7 +377,7 @@ std::string Describe(const LoneMemberPlan& plan) {
         "  So may be what this member itself acknowledged before: no leader has admitted it "
         "since.\n";
   }
-  out += Describe(plan.stores, i);
+  out += Describe(plan.stores, i) + Describe(plan.site);
   if (plan.others.size() == plan.removed.size()) return out + "There is no other member.\n";
   out += "Members that would be removed:\n";
   for (const membership::Member& m : plan.others) {

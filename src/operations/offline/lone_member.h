@@ -16,6 +16,7 @@
 #include "src/base/status.h"
 #include "src/cluster/membership/member.h"
 #include "src/env/env.h"
+#include "src/operations/offline/kept_site.h"
 #include "src/operations/offline/lone_stores.h"
 #include "src/operations/offline/offline.h"
 
@@ -26,6 +27,7 @@ struct LoneMemberPlan : LogPlan {
   std::shared_ptr<FolderLock> lock;  // keeps the findings valid
   Inspection found;
   StoresPlan stores;
+  KeptSite site;
   // What the member will serve: the state after entry `counted`. This is `keep`, unless applying
   // the log here would take too much memory.
   LogIndex counted;
@@ -58,7 +60,8 @@ std::string DescribePlace(const LoneMemberPlan& plan);
 // they were removed.
 //
 // `done` runs once, on the executor; the folder stays locked until then. Ok: the result was read
-// again and is whole. After a crash during the call, plan and run it again.
+// again and is whole. After a crash during the call, plan and run it again. Until then,
+// CheckNotRecovering may refuse a start.
 //
 // Keep the returned object until then: destroying it cancels the work.
 [[nodiscard]] std::shared_ptr<void> MakeLoneMember(env::Env env, const OfflineFolder& folder,

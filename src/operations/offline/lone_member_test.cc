@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/datadir/folder_members_harness.h"
 #include "src/cluster/member/repair/lost_log.h"
 #include "src/cluster/membership/lineage.h"
@@ -354,6 +355,106 @@ TEST_F(LoneMemberTest, EachRecoveryDrawsAnIdentity) {
       before = file.get().identity;
     });
   }
+}
+
+class SiteSurvivorTest : public LoneMemberTest {
+ protected:
+  // The record is only in the log.
+  void Become(apply::SiteRole role, bool is_final = false) {
+    ASSERT_NO_FATAL_FAILURE(Fill());
+    const uint64_t identity = first_identity_ = Identity();
+    site_ = apply::SiteRecord{.owner = identity}.Become(role);
+    site_.is_final = is_final;
+    site_.backup.number = 7;
+    std::string settings;
+    const apply::SettingsRecord record{1, identity, {{"backup-repository", "/backups"}}};
+    command::Encode(command::Kind::kSettings, codec::Encode(record), &settings);
+    Begin(0);
+    ASSERT_TRUE(Until([&] { return Leads(0) && members_[0]->versions().Allows(apply::kSites); }));
+    for (const std::string& command : {settings, apply::SiteCommand(site_)}) {
+      FirstLoop(0).Post([this, command] {
+        members_[0]->replica().Propose(
+            command, FirstLoop(0).Now() + seconds(5),
+            [](const Result<std::string>& r) { EXPECT_EQ(r.status(), OkStatus()); });
+      });
+    }
+    ASSERT_TRUE(Until([&] { return apply::ReadSite(members_[0]->store(), identity) == site_; }));
+    Kill(0);
+  }
+  uint64_t Identity() {
+    uint64_t identity = 0;
+    Offline(0, [&](env::sim::Process& process) {
+      identity = *ReadClusterIdentity(process.env(), folder_);
+    });
+    return identity;
+  }
+  // Starts the member, and returns its record.
+  apply::SiteRecord ExpectWrites(bool takes_writes) {
+    const uint64_t identity = Identity();
+    EXPECT_NE(identity, first_identity_);
+    Begin(0);
+    EXPECT_TRUE(Until([&] { return Leads(0); }));
+    EXPECT_EQ(Put(0, 1000), takes_writes);
+    EXPECT_EQ(apply::ReadSettings(members_[0]->store()).owner,
+              takes_writes ? first_identity_ : identity);
+    apply::SiteRecord site = apply::ReadSite(members_[0]->store(), identity);
+    EXPECT_EQ(site.fence, site_.fence);
+    Kill(0);
+    return site;
+  }
+
+  uint64_t first_identity_ = 0;
+  apply::SiteRecord site_;
+};
+
+TEST_F(SiteSurvivorTest, AStandbyStaysOneThoughItsLogDoesNotFitIntoMemory) {
+  ASSERT_NO_FATAL_FAILURE(Become(apply::SiteRole::kStandby));
+  folder_.memory = 100;
+  ASSERT_EQ(Plan(0), OkStatus());
+  EXPECT_THAT(told_, HasSubstr("stays a standby"));
+  ASSERT_EQ(Recover(0), OkStatus());
+  EXPECT_EQ(ExpectWrites(false).role, apply::SiteRole::kStandby);
+}
+
+TEST_F(SiteSurvivorTest, AnActiveSiteRemembersItsIdentityButNotItsRepository) {
+  ASSERT_NO_FATAL_FAILURE(Become(apply::SiteRole::kActive));
+  ASSERT_EQ(Recover(0), OkStatus());
+  EXPECT_THAT(ExpectWrites(true).formers, ::testing::ElementsAre(first_identity_));
+}
+
+TEST_F(SiteSurvivorTest, AHandOverOutlastsInterruptedRecoveries) {
+  ASSERT_NO_FATAL_FAILURE(Become(apply::SiteRole::kHandingOver));
+  for (uint64_t operation = 1; !Recover(0, true, {}, operation).ok(); ++operation) {
+    SCOPED_TRACE(operation);
+    ASSERT_LT(operation, 200u);
+    bool may_start = false;
+    Offline(0, [&](env::sim::Process& process) {
+      may_start = CheckNotRecovering(process.env().files, folder_.data_dir).ok();
+    });
+    if (may_start && Identity() != first_identity_) ExpectWrites(false);
+  }
+  const apply::SiteRecord site = ExpectWrites(false);
+  EXPECT_EQ(site.role, apply::SiteRole::kHandedOver);
+  EXPECT_EQ(site.name(), first_identity_);
+}
+
+TEST_F(SiteSurvivorTest, APromotionThatHasTakenOverIsNotRecovered) {
+  ASSERT_NO_FATAL_FAILURE(Become(apply::SiteRole::kPromoting, /*is_final=*/true));
+  const auto before = Contents(0);
+  EXPECT_THAT(Recover(0).message(), HasSubstr("restore backup 7"));
+  EXPECT_TRUE(Contents(0) == before);
+}
+
+TEST(StoresPlan, ACopyThatLagsGetsTheFenceAfterItsOtherCommands) {
+  StoresPlan plan;
+  plan.catalog.map = {1, GroupId(2)};
+  plan.catalog.map.Add({.group = GroupId(2), .name = "home", .kind = "fs"});
+  plan.commands = {{"fs", "suspend"}};
+  plan.fence = NodeId(9);
+  const alarm::Alarm fence{alarm::Type::kFenced, plan.fence};
+  EXPECT_THAT(
+      plan.CommandsFor(GroupId(2)),
+      ::testing::ElementsAre(alarm::DisarmCommand(fence), "suspend", alarm::RaiseCommand(fence)));
 }
 
 TEST_F(SurvivorTest, TheOthersAreRemovedForGood) {

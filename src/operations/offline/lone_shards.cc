@@ -246,12 +246,12 @@ int64_t NewestRevision(env::Env env, const OfflineFolder& folder, const Inspecti
 }
 
 env::Routine<Status> Rebuild(env::Env env, const OfflineFolder& folder, const Inspection& found,
-                             std::span<const RebuildPlan> plans, bool skips) {
+                             std::span<const RebuildPlan> plans, bool skips, NodeId fence) {
   const std::string groups = GroupsFolder(folder);
   std::vector<std::string> written;  // files beside the seeds
   for (const RebuildPlan& plan : plans) {
     // The folder's own kind of files makes no new sets.
-    recovery::Seeds seeds(env, member::RealFilesKind(), groups, skips);
+    recovery::Seeds seeds(env, member::RealFilesKind(), groups, skips, fence);
     Status made = BeginSeeds(env, folder, found, plan, seeds, &written);
     if (made.ok()) {
       made = co_await seeds.Finish();

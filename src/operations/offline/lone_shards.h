@@ -44,7 +44,8 @@ int64_t NewestRevision(env::Env env, const OfflineFolder& folder, const Inspecti
 
 // Writes the seeds of the new groups, and the changes that are taken back. They count for nothing
 // until a map names them. After an error they are removed. `skips`: the new roots skip by the clock.
+// They have `fence`, unless that is 0.
 env::Routine<Status> Rebuild(env::Env env, const OfflineFolder& folder, const Inspection& found,
-                             std::span<const RebuildPlan> plans, bool skips);
+                             std::span<const RebuildPlan> plans, bool skips, NodeId fence);
 
 }  // namespace cairn::offline

@@ -115,9 +115,10 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
     std::string told;
     Status done;
     Offline([&](env::Env env) {
-      const auto plan = PlanLoneMember(env, folder_);
+      auto plan = PlanLoneMember(env, folder_);
       told = plan.ok() ? Describe(*plan) : plan.status().ToString();
       if (!plan.ok() || plan->alone_already) return;
+      plan->stores.fence = fence_;
       done = {StatusCode::kInternal, "not done"};
       work_ = MakeLoneMember(env, folder_, *plan, true, [&done](const Status& s) { done = s; });
     });
@@ -128,6 +129,7 @@ class ShardedSurvivor : public ::testing::Test, public datadir::FolderMembers {
   sharding::GroupHarness<sharding::RootMachine> root_{kRoot};
   std::map<GroupId, std::vector<std::string>> logs_;
   int64_t next_ = 0;
+  NodeId fence_;
   size_t batched_puts_ = 0;  // the last ones of each shard share an entry
   std::shared_ptr<void> work_;
 };
@@ -141,7 +143,8 @@ TEST_F(ShardedSurvivor, EveryCommandOfABatchCounts) {
   EXPECT_THAT(told, HasSubstr("After revision " + std::to_string(next_ - 4) + ","));
 }
 
-TEST_F(ShardedSurvivor, UsersAndAlarmsThatOnlyTheShardsHaveComeBack) {
+TEST_F(ShardedSurvivor, UsersAndAlarmsThatOnlyTheShardsHaveComeBackWithTheSitesFence) {
+  fence_ = NodeId(9);
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name("clerk");
   AtRoot(CommandOf(command::Kind::kRoleAdd, role));
@@ -154,6 +157,7 @@ TEST_F(ShardedSurvivor, UsersAndAlarmsThatOnlyTheShardsHaveComeBack) {
     const auto store = mvcc::Store::Open(env.executor, std::move(files).value(), {}).value();
     EXPECT_TRUE(store->System(std::string(auth::kRolePrefix) + "clerk").has_value());
     EXPECT_TRUE(alarm::Alarms(*store).IsRaised(alarm::Type::kNoSpace));
+    EXPECT_TRUE(alarm::Alarms(*store).IsRaised(alarm::Type::kFenced));
   });
 }
 

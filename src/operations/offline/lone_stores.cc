@@ -10,6 +10,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/operations/offline/skipping.h"
 #include "src/services/sharding/state/conversion.h"
+#include "src/store/alarm/alarms.h"
 
 namespace cairn::offline {
 namespace {
@@ -323,7 +324,15 @@ std::vector<std::string> StoresPlan::CommandsFor(GroupId group) const {
     const int64_t from = newest.contains(group) ? newest.at(group) : 0;
     all.push_back(apply::SkipCommand(*skips_at, /*only_if_due=*/false, from));
   }
-  if (commands.contains(kind)) all.push_back(commands.at(kind));
+  // The site's record fences the first group, and a root its shards.
+  const bool fenced = fence != NodeId() && group != kFirstGroup && kind != placement::kShardKind;
+  const alarm::Alarm raised{alarm::Type::kFenced, fence};
+  if (commands.contains(kind)) {
+    // The fence would refuse the command. No client's write can come in between.
+    if (fenced) all.push_back(alarm::DisarmCommand(raised));
+    all.push_back(commands.at(kind));
+  }
+  if (fenced) all.push_back(alarm::RaiseCommand(raised));
   return all;
 }
 

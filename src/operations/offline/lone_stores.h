@@ -42,6 +42,8 @@ struct StoresPlan {
   std::map<std::string, std::string> commands;
   // The caller may set this to the clock's nanoseconds. Stores with fencing tokens then skip.
   std::optional<int64_t> skips_at;
+  // A copy may lag behind the first group, and must not take a write until it hears of this. 0: none.
+  NodeId fence;
   std::map<GroupId, int64_t> newest;  // of each root that is kept: its store's highest revision
 
   std::vector<std::string> KeptKinds() const;

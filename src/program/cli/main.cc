@@ -263,6 +263,8 @@ class Life {
       }
       forced_ = *forced;
     }
+    if (Status s = offline::CheckNotRecovering(real_.env().files, config_.data_dir); !s.ok())
+      return s;
     NameSelf();
     return OkStatus();
   }

@@ -15,6 +15,7 @@
 #include "src/services/sharding/reshard/messages.h"
 #include "src/services/sharding/reshard/old_versions.h"
 #include "src/services/sharding/state/import.h"
+#include "src/store/alarm/alarms.h"
 #include "src/store/mvcc/files/files_home.h"
 #include "src/store/mvcc/skips.h"
 
@@ -93,8 +94,8 @@ std::vector<placement::StoreRecord> NewRecords(const placement::StoreRecord& old
   return records;
 }
 
-Seeds::Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips)
-    : env_(env), kind_(std::move(kind)), groups_(std::move(groups)), skips_(skips) {}
+Seeds::Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips, NodeId fence)
+    : env_(env), kind_(std::move(kind)), groups_(std::move(groups)), skips_(skips), fence_(fence) {}
 
 // The shards get the users and alarms with their first item.
 Status Seeds::Begin(const KeptRoot& root, const Cut& cut,
@@ -102,6 +103,7 @@ Status Seeds::Begin(const KeptRoot& root, const Cut& cut,
   CHECK_EQ(records.size(), cut.pieces.size() + 1);
   Seed head{member::SeedFolder(groups_, records.front().seed),
             reshard::RecordsOfRoot(*cut.settings, *root.lessor)};
+  head.fence = fence_;
   reshard::SortLeases(&head.records.backup);
   if (skips_) {
     head.records.settings.emplace_back(mvcc::kSkipDueRecord, codec::Encode(cut.revision));
@@ -159,6 +161,12 @@ env::Routine<Status> Seeds::Finish(const Seed& seed) {
   auto store =
       reshard::OpenWithRecords(env_.executor, *std::move(files), seed.records, seed.leased_keys);
   if (!store.ok()) co_return store.status();
+  if (seed.fence != NodeId()) {
+    alarm::Alarms alarms(**store);
+    mvcc::WriteTxn& txn = (*store)->Begin({Term(1), (*store)->applied().index.Next()});
+    alarms.Activate(txn, {alarm::Type::kFenced, seed.fence});
+    txn.Commit();
+  }
   const raft::EntryId last = (*store)->applied();
   const Status flushed = co_await etcd::restore::FlushAndClose(env_.executor, *std::move(store));
   if (!flushed.ok()) co_return flushed;

@@ -24,8 +24,9 @@ std::vector<placement::StoreRecord> NewRecords(const placement::StoreRecord& old
 
 class Seeds {
  public:
-  // `groups` is the GroupsFolder. `skips`: the new root begins with a skip by the clock.
-  Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips);
+  // `groups` is the GroupsFolder. `skips`: the new root begins with a skip by the clock, and with
+  // the alarm FENCED of `fence`, unless that is 0.
+  Seeds(env::Env env, member::FilesKind kind, std::string groups, bool skips, NodeId fence);
 
   // Writes the keys, over what an earlier try has left. It blocks. `records` are the NewRecords.
   Status Begin(const KeptRoot& root, const Cut& cut,
@@ -38,6 +39,7 @@ class Seeds {
     std::string folder;
     reshard::GatheredRecords records = {};
     etcd::restore::LeasedKeys leased_keys = {};
+    NodeId fence = {};
   };
 
   // A root has no piece.
@@ -48,6 +50,7 @@ class Seeds {
   const member::FilesKind kind_;
   const std::string groups_;
   const bool skips_;
+  const NodeId fence_;
   std::vector<Seed> seeds_;
 };
 
