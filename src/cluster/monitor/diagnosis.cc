@@ -98,8 +98,6 @@ using cairnpb::Problem;
 using cairnpb::Report;
 using Names = std::vector<std::string>;
 
-// Members make room by themselves from 75% on.
-constexpr uint64_t kNearlyFullPercent = 80;
 constexpr float kSlowSyncMs = 100;
 constexpr int64_t kRecentMinutes = 10;
 
@@ -308,22 +306,6 @@ void CheckMember(const Report& report, const Member& member, Findings& found) {
   }
 }
 
-void CheckSpace(const Report& report, Findings& found) {
-  if (std::ranges::count(report.alarms(), "NOSPACE", &cairnpb::Alarm::type) > 0) return;
-  Names full;
-  for (const Member& member : report.members()) {
-    if (member.quota_bytes() == 0) continue;
-    const uint64_t percent = member.data_bytes() * 100 / member.quota_bytes();
-    if (percent >= kNearlyFullPercent)
-      full.push_back(member.name() + " (" + Grouped(percent) + "%)");
-  }
-  if (full.empty()) return;
-  found.push_back(
-      {Problem::WARNING, "nearly_full", "The quota is nearly used up on " + Listed(full) + ".",
-       "Delete keys and compact, or raise the setting quota-backend-bytes, before puts fail.",
-       "docs/operating/capacity.md#make-room"});
-}
-
 void CheckVersions(const Report& report, Findings& found) {
   std::map<std::string, Names> by_version;
   for (const Member& member : report.members()) {
@@ -361,11 +343,6 @@ void CheckStores(const Report& report, Findings& found) {
   warn("store_degraded", "a copy that does not work.",
        "If this lasts, repair that member or move the store.",
        [](const Store& store) { return store.state() == Store::DEGRADED; });
-  warn("store_nearly_full", "nearly used up the quota.",
-       "Delete keys and compact, or use cairn store quota.", [](const Store& store) {
-         return store.alarms().empty() && store.quota_bytes() > 0 &&
-                store.data_bytes() * 100 / store.quota_bytes() >= kNearlyFullPercent;
-       });
 }
 
 void CheckRisks(const Report& report, const Risks& of_cluster, Findings& found) {
@@ -412,7 +389,6 @@ void Diagnose(const Risks& risks, Report* report) {
   CheckCopies(*report, found);
   CheckAlarms(*report, found);
   for (const Member& member : report->members()) CheckMember(*report, member, found);
-  CheckSpace(*report, found);
   CheckStores(*report, found);
   CheckObjects(*report, found);
   CheckVersions(*report, found);

@@ -10,10 +10,10 @@ namespace cairn::monitor {
 
 struct Finding {
   cairnpb::Problem::Severity severity;
-  const char* code;
+  std::string code;
   std::string what;
   std::string advice;
-  const char* page = "";
+  std::string page = {};
   std::string command = {};
 };
 using Findings = std::vector<Finding>;

@@ -1,6 +1,9 @@
 #include "src/cluster/monitor/monitor.h"
 
+#include <algorithm>
+
 #include "src/cluster/monitor/diagnosis.h"
+#include "src/cluster/monitor/site.h"
 
 namespace cairn::monitor {
 
@@ -15,11 +18,12 @@ void Monitor::Tick() {
   for (const Link& link : seen.links) contacts_.OnSent(link.peer, send_(link.peer, bytes));
 
   history_.AddWork(seen.self, vitals.work());
-  const cairnpb::Report report = ReportOf(seen);
+  Risks risks;
+  const cairnpb::Report report = ReportOf(seen, &risks);
   history_.Tick(report);
   // A member that catches up has an old picture of the stores and their users.
   if (report.has_leader() && seen.vitals.applied_index() >= marks_.back().commit_index)
-    risk_log_.Follow(RisksOf(report), seen.now);
+    risk_log_.Follow(risks, seen.now);
   marks_.push_back(Survey(seen, contacts_, marks_.front()).mark());
   marks_.pop_front();
 }
@@ -38,18 +42,36 @@ Observation Monitor::See() {
   return seen;
 }
 
-Risks Monitor::RisksOf(const cairnpb::Report& report) const {
+cairnpb::Report Monitor::CurrentReport() {
+  Risks risks;
+  return ReportOf(See(), &risks);
+}
+
+Risks Monitor::RisksOf(const cairnpb::Report& report, const Tellers& tellers) const {
   Risks risks = RisksOfCluster(report);
   history_.AddFailures(report, &risks);
   more_risks_(report, &risks);
+  AddRiskOfHandOver(tellers, &risks);
+  // That one has the error, and these would only say it again.
+  const bool fails = std::ranges::any_of(
+      risks, [](const Risk& risk) { return risk.finding.code == "backup_fails"; });
+  for (Risk& risk : RisksOfPromises(report)) {
+    const std::string& code = risk.finding.code;
+    if (!fails || (code != "backup_late" && code != "site_unwatched"))
+      risks.push_back(std::move(risk));
+  }
   return risks;
 }
 
-cairnpb::Report Monitor::ReportOf(const Observation& seen) {
-  cairnpb::Report report = Survey(seen, contacts_, marks_.front()).Facts();
+cairnpb::Report Monitor::ReportOf(const Observation& seen, Risks* risks) {
+  const Survey survey(seen, contacts_, marks_.front());
+  const Tellers tellers = survey.tellers();
+  cairnpb::Report report = survey.Facts();
   history_.Describe(&report);
   journal_.Follow(seen.vitals, &report);
-  Diagnose(RisksOf(report), &report);
+  verdicts_.Judge(tellers, seen.now, &report);
+  *risks = RisksOf(report, tellers);
+  Diagnose(*risks, &report);
   return report;
 }
 

@@ -18,6 +18,7 @@
 #include "src/cluster/monitor/observation.h"
 #include "src/cluster/monitor/risk_log.h"
 #include "src/cluster/monitor/survey.h"
+#include "src/cluster/monitor/verdicts.h"
 
 namespace cairn::monitor {
 
@@ -42,15 +43,15 @@ class Monitor {
   // Ignores malformed bytes. The times are those of their arrival.
   void OnVitals(NodeId from, std::string_view bytes, env::Time now, int64_t unix_ms);
   // Looks at the cluster now, and notes what has changed.
-  cairnpb::Report CurrentReport() { return ReportOf(See()); }
+  cairnpb::Report CurrentReport();
 
   const Contacts& contacts() const { return contacts_; }
   const History& history() const { return history_; }
 
  private:
   Observation See();
-  Risks RisksOf(const cairnpb::Report& report) const;
-  cairnpb::Report ReportOf(const Observation& seen);
+  Risks RisksOf(const cairnpb::Report& report, const Tellers& tellers) const;
+  cairnpb::Report ReportOf(const Observation& seen, Risks* risks);
 
   const Observe observe_;
   const Send send_;
@@ -58,6 +59,7 @@ class Monitor {
   Contacts contacts_;
   Journal journal_;
   History history_;
+  Verdicts verdicts_;
   RiskLog risk_log_;
   std::deque<Mark> marks_ = std::deque<Mark>(kBehindTicks);  // one for each tick, the oldest first
   cairnpb::Work work_told_;                                  // the counters at the last tick

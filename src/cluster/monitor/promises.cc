@@ -2,12 +2,17 @@
 
 #include <algorithm>
 
+#include "src/cluster/monitor/backups.h"
+#include "src/cluster/monitor/room.h"
+#include "src/cluster/monitor/site.h"
+
 namespace cairn::monitor {
 namespace {
 
 using From = PromiseRule::From;
 
-bool OnlyWithEvidence(const cairnpb::Report&) { return false; }
+bool TakesWrites(const cairnpb::Report& report) { return !report.has_site(); }
+bool HasObjects(const cairnpb::Report& report) { return report.has_objects(); }
 
 bool HasCertificates(const cairnpb::Report& report) {
   return std::ranges::any_of(report.members(), [](const cairnpb::Member& member) {
@@ -39,12 +44,75 @@ constexpr PromiseRule kPromiseRules[] = {
      .name = "backup",
      .text = "There is a recent whole backup",
      .from = From::kAnyMember,
-     .fresh_seconds = 36 * 3600,
-     .applies = OnlyWithEvidence,
+     .fresh_seconds = OverdueSeconds(0),
+     .applies = TakesWrites,
      .code = "backup_late",
-     .advice = "Check that the repository answers.",
-     .page = "docs/operating/backup.md#on-a-schedule"},
+     .advice =
+         "Check that the repository answers. If backups take this long, raise --backup-every.",
+     .page = "docs/operating/backup.md#on-a-schedule",
+     .texts_tell_age = true,
+     .of_report = EvidenceOfSentBackups},
+    {.promise = Promise::kStandby,
+     .name = "standby",
+     .text = "The standby keeps up",
+     .from = From::kAnyMember,
+     .fresh_seconds = OverdueSeconds(0),
+     .applies = IsStandby,
+     .code = "standby_late",
+     .advice = "Check that the followed site makes whole backups, with `cairn repository ls`.",
+     .page = "docs/operating/standby.md#lag",
+     .texts_tell_age = true,
+     .of_report = EvidenceOfStandby},
+    {.promise = Promise::kOnlySite,
+     .name = "only_site",
+     .text = "No other site has taken over",
+     .from = From::kAnyMember,
+     .fresh_seconds = 60,
+     .applies = HasSchedule,
+     .code = "site_unwatched",
+     .advice = "Check that the repository answers. If a standby was promoted meanwhile, both sites "
+               "take writes.",
+     .page = "docs/operating/standby.md#after-a-disaster",
+     .texts_tell_age = true,
+     .of_member = EvidenceOfOnlySite},
+
+    // Quotas.
+    {.promise = Promise::kStoreRoom,
+     .name = "store_room",
+     .text = "Stores and volumes have room under their quotas",
+     .from = From::kAnyMember,
+     .fresh_seconds = 60,
+     .code = "store_nearly_full",
+     .advice = "Delete data, or raise the quota.",
+     .page = "docs/operating/monitoring.md#quotas",
+     .of_report = RoomOfStores},
+    {.promise = Promise::kBucketRoom,
+     .name = "bucket_room",
+     .text = "Buckets have room under their quotas",
+     .from = From::kAnyMember,
+     .fresh_seconds = 120,
+     .applies = HasObjects,
+     .code = "bucket_nearly_full",
+     .advice = "Delete objects, old versions or open uploads, or use `cairn bucket quota`.",
+     .page = "docs/operating/monitoring.md#quotas"},
+    {.promise = Promise::kFileRoom,
+     .name = "file_room",
+     .text = "File systems and subtrees have room under their quotas",
+     .from = From::kAnyMember,
+     .fresh_seconds = 60,
+     .applies = HasFileSystems,
+     .code = "fs_nearly_full",
+     .advice = "Delete files, or use `cairn fs quota`.",
+     .page = "docs/operating/monitoring.md#quotas"},
 };
+
+constexpr bool RulesAreInOrder() {
+  for (size_t i = 0; i < std::size(kPromiseRules); ++i) {
+    if (kPromiseRules[i].promise != static_cast<Promise>(i)) return false;
+  }
+  return true;
+}
+static_assert(RulesAreInOrder());
 
 }  // namespace
 

@@ -9,6 +9,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/env/time.h"
@@ -16,7 +17,25 @@
 namespace cairn::monitor {
 
 // Add only at the end: members tell each other how many of these they know.
-enum class Promise { kRestart, kCertificates, kBackup, kStandby, kOnlySite, kRoom };
+enum class Promise {
+  kRestart,
+  kCertificates,
+  kBackup,
+  kStandby,
+  kOnlySite,
+  kStoreRoom,
+  kBucketRoom,
+  kFileRoom,
+};
+
+struct Evidence;
+
+// A member that can give evidence: any but a witness.
+struct Teller {
+  std::string name;
+  const cairnpb::Vitals* vitals;  // null: it has sent no fresh ones
+};
+using Tellers = std::vector<Teller>;
 
 // A row of the table in promises.cc.
 struct PromiseRule {
@@ -29,7 +48,7 @@ struct PromiseRule {
   const char* name;
   const char* text;
   From from;
-  // Evidence is old beyond this age. A member that has just started has as long for its first.
+  // Evidence is old beyond this age. The first one is awaited for as long.
   uint64_t fresh_seconds;
   // Null: always. A promise also applies whenever there is evidence for it.
   bool (*applies)(const cairnpb::Report&) = nullptr;
@@ -37,6 +56,13 @@ struct PromiseRule {
   const char* code;
   const char* advice;
   const char* page;
+  // The texts of its evidence say how old that is, so they also serve for old and missing evidence.
+  // Otherwise such a problem gets the code `evidence_old` or `evidence_missing`.
+  bool texts_tell_age = false;
+  // Evidence that follows from a member's other vitals.
+  std::vector<Evidence> (*of_member)(const Teller&) = nullptr;
+  // Evidence that follows from the report. It counts only if no member gives any.
+  std::vector<Evidence> (*of_report)(const cairnpb::Report&) = nullptr;
 };
 
 // In the order of Promise.
@@ -52,7 +78,7 @@ struct Evidence {
   std::string text;
   env::Duration age{0};                           // since the check, or since it is awaited
   std::optional<uint64_t> fresh_seconds = {};     // in place of the promise's
-  std::optional<uint64_t> used = {}, limit = {};  // of a quota; the report judges them
+  std::optional<uint64_t> used = {}, limit = {};  // of a quota; see room.h
   // In place of the promise's.
   std::string code = {}, advice = {}, command = {}, page = {};
 };

@@ -17,10 +17,8 @@ using cairnpb::Report;
 using cairnpb::Store;
 
 // packaging/monitoring/alerts.yml has the same limits.
-constexpr int64_t kHourMs = 3'600'000;
 constexpr int64_t kClockNoticeMs = 1000;
 constexpr int64_t kClockWarningMs = 60'000;
-constexpr int64_t kBackupNoticeMs = 36 * kHourMs;  // a nightly job has missed a night
 constexpr uint64_t kMiB = 1 << 20;
 
 void CheckDisk(const std::string& name, const Disk& disk, Risks& found) {
@@ -74,43 +72,6 @@ void CheckClocks(const Report& report, Risks& found) {
   }
 }
 
-void CheckBackups(const Report& report, Risks& found) {
-  std::vector<std::string> old, missing;
-  int64_t oldest_ms = report.time_ms(), newest_ms = 0;
-  const auto check_backup = [&](const std::string& name, int64_t backup_ms) {
-    newest_ms = std::max(newest_ms, backup_ms);
-    if (backup_ms == 0) return missing.push_back(name);
-    if (report.time_ms() - backup_ms > kBackupNoticeMs) old.push_back(name);
-    oldest_ms = std::min(oldest_ms, backup_ms);
-  };
-  check_backup("default", report.default_backup_ms());
-  for (const Store& store : report.stores()) check_backup(store.name(), store.backup_ms());
-  const auto add = [&](const char* code, const char* headline, std::string what,
-                       const std::string& advice) {
-    found.push_back({headline,
-                     "backups",
-                     {Problem::NOTE, code, std::move(what), advice + " This saves all stores:",
-                      "docs/operating/backup.md", "cairn backup FILE"}});
-  };
-  if (!old.empty()) {
-    const std::string age = Ago(oldest_ms, report.time_ms());
-    add("backup_old", "the last backup is old",
-        report.stores().empty() || oldest_ms == newest_ms
-            ? "The last backup was made " + age + "."
-            : TheStoresHave(old) + " no recent backup. The oldest was made " + age + ".",
-        "Check the job that makes backups.");
-  }
-  const bool young = std::ranges::none_of(report.members(), [](const Member& member) {
-    return member.uptime_seconds() > uint64_t{kBackupNoticeMs / 1000};
-  });
-  // The next backup of the whole cluster will take a new store along. That of one store will not.
-  if (newest_ms == 0 ? young : missing.empty() || newest_ms == report.cluster_backup_ms()) return;
-  add("backup_missing", "there is data without a backup",
-      newest_ms == 0 ? "No backup of this cluster is known."
-                     : TheStoresHave(missing) + " no backup, although another store has.",
-      "Make backups regularly.");
-}
-
 void CheckAccess(const Report& report, Risks& found) {
   if (!HasUsers(report)) return;
   std::vector<std::string> open;
@@ -152,7 +113,6 @@ bool HasUsers(const Report& report) {
 Risks RisksOfCluster(const Report& report) {
   Risks found;
   CheckClocks(report, found);
-  CheckBackups(report, found);
   CheckAccess(report, found);
   return found;
 }

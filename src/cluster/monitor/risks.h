@@ -26,7 +26,7 @@ bool HasUsers(const cairnpb::Report& report);
 
 // Those of one member's certificates and disks.
 Risks RisksOfMachine(const std::string& name, const cairnpb::Machine& machine, int64_t now_ms);
-// Clocks, backups, and what is open to everybody. The report must have all stores.
+// Clocks, and what is open to everybody. The report must have all stores.
 Risks RisksOfCluster(const cairnpb::Report& report);
 
 }  // namespace cairn::monitor

@@ -76,29 +76,6 @@ TEST(Risks, ADiskThatRefusesNewDataIsAWarning) {
   EXPECT_EQ(OfDisks(2 * kGiga, {500 * kMega}), "");
 }
 
-TEST(Risks, Backups) {
-  cairnpb::Report report;
-  report.set_time_ms(kNow);
-  cairnpb::Store& shop = *report.add_stores();
-  shop.set_name("shop");
-  EXPECT_EQ(Codes(RisksOfCluster(report)), "");
-  report.add_members()->set_uptime_seconds(2 * kDay / 1000);
-  EXPECT_EQ(Codes(RisksOfCluster(report)), "backup_missing");
-
-  report.set_default_backup_ms(kNow - kDay);
-  EXPECT_EQ(RisksOfCluster(report).at(0).finding.what,
-            "The store shop has no backup, although another store has.");
-  report.set_cluster_backup_ms(kNow - kDay);  // shop is newer
-  EXPECT_EQ(Codes(RisksOfCluster(report)), "");
-
-  shop.set_backup_ms(kNow - kDay);
-  report.set_time_ms(kNow + 2 * kDay);
-  EXPECT_EQ(RisksOfCluster(report).at(0).finding.what, "The last backup was made 3 days ago.");
-  report.set_default_backup_ms(report.time_ms());
-  EXPECT_EQ(RisksOfCluster(report).at(0).finding.what,
-            "The store shop has no recent backup. The oldest was made 3 days ago.");
-}
-
 TEST(Risks, WhatIsOpenCountsOnlyBesideUsers) {
   cairnpb::Report report;
   report.add_stores();  // of another kind, or only on older members

@@ -430,6 +430,27 @@ std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms) {
   return out + "\n" + Table(rows) + (store.shards().empty() ? "" : "\n" + ShardsTable(store));
 }
 
+std::string PromisesScreen(const Report& report, bool colour) {
+  using Judged = cairnpb::Promise;
+  std::string out;
+  for (const Judged& promise : report.promises()) {
+    const std::string_view paint = promise.state() == Judged::KEPT     ? kGreen
+                                   : promise.state() > Judged::AT_RISK ? kYellow
+                                                                       : kBold;
+    out += PaintedParagraph(absl::AsciiStrToUpper(Word(Judged::State_Name(promise.state()))),
+                            colour ? paint : kPlain, promise.text());
+    for (const cairnpb::Evidence& evidence : promise.evidence()) {
+      const std::string from = evidence.member().empty() ? "" : evidence.member() + ", ";
+      const bool awaited =
+          evidence.state() == Judged::PENDING || evidence.state() == Judged::MISSING;
+      const std::string age = awaited ? "no evidence" : Span(evidence.age_seconds()) + " old";
+      out += Paragraph("  " + Word(Judged::State_Name(evidence.state())),
+                       evidence.text() + " (" + from + age + ")");
+    }
+  }
+  return out.empty() ? out : "\n" + out;
+}
+
 std::string Screen(const Report& report, bool colour) {
   const std::string_view paint = report.health() == Report::HEALTHY    ? kGreen
                                  : report.health() == Report::DEGRADED ? kYellow

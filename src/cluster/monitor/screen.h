@@ -13,6 +13,8 @@ inline constexpr size_t kScreenColumns = 80;
 
 // Lines of at most kScreenColumns. No value in the report can control the terminal.
 std::string Screen(const cairnpb::Report& report, bool colour);
+// For `cairn status --all`. Empty for the report of a member of 0.5.0.
+std::string PromisesScreen(const cairnpb::Report& report, bool colour);
 
 // Aligns the columns. Scripts read tables too, so nothing is shortened.
 std::string Table(const std::vector<std::vector<std::string>>& rows);

@@ -2,9 +2,12 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/cluster/monitor/finding.h"
+#include "src/cluster/monitor/promises.h"
+#include "src/cluster/monitor/risks.h"
 
 namespace cairn::monitor {
 
@@ -15,6 +18,11 @@ inline constexpr char kSiteJob[] = "follow or switch sites";
 void MergeSite(const cairnpb::Vitals& vitals, cairnpb::Report* report);
 // Such as "a standby, 12 s behind, at the backup 7". The report has a site.
 std::string SiteLine(const cairnpb::Report& report);
+bool IsStandby(const cairnpb::Report& report);
+std::vector<Evidence> EvidenceOfStandby(const cairnpb::Report& report);
+std::vector<Evidence> EvidenceOfOnlySite(const Teller& teller);
+// For a hand-over that has begun, while the cluster still takes writes.
+void AddRiskOfHandOver(const Tellers& tellers, Risks* risks);
 // Call it last: it also removes the findings that are normal in a standby.
 void CheckSite(const cairnpb::Report& report, Findings& found);
 

@@ -223,6 +223,14 @@ Member Survey::Describe(const membership::Member& member) const {
   return to;
 }
 
+Tellers Survey::tellers() const {
+  Tellers all;
+  for (const membership::Member& member : seen_.members) {
+    if (!IsWitness(member, contacts_)) all.push_back({NameOf(member.id), Fresh(member.id)});
+  }
+  return all;
+}
+
 cairnpb::Report Survey::Facts() const {
   cairnpb::Report report;
   report.set_cluster_id(log::Hex(seen_.cluster.value));

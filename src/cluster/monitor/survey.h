@@ -9,6 +9,7 @@
 
 #include "src/cluster/monitor/contacts.h"
 #include "src/cluster/monitor/observation.h"
+#include "src/cluster/monitor/promises.h"
 
 namespace cairn::monitor {
 
@@ -29,6 +30,7 @@ class Survey {
   // A report without diagnosis, load and events.
   cairnpb::Report Facts() const;
   Mark mark() const;
+  Tellers tellers() const;
 
  private:
   // The vitals of a member. Null if there are none.

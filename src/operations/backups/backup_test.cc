@@ -523,14 +523,12 @@ TEST_F(BackupTest, TheChoiceAmongClustersNamesGaps) {
   EXPECT_THAT(Choose(**Open(), "").status().message(), HasSubstr("LACKS the store files"));
 }
 
-TEST(ScheduleWatchTest, ItReportsOnlyAScheduleThatStandsStill) {
+TEST(ScheduleWatchTest, ItTellsForHowLongAScheduleStandsStill) {
   const auto at = [](int seconds) { return env::Time() + env::seconds(seconds); };
-  ScheduleWatch watch(60, at(0));
-  EXPECT_FALSE(watch.Observe(0, at(180)));
-  EXPECT_TRUE(watch.Observe(0, at(300)));
-  EXPECT_FALSE(watch.Observe(1, at(301)));
-  EXPECT_TRUE(watch.Observe(1, at(600)));
-  EXPECT_FALSE(ScheduleWatch(0, at(0)).Observe(0, at(600)));
+  ScheduleWatch watch(at(0));
+  EXPECT_EQ(watch.Observe(0, at(300)), env::seconds(300));
+  EXPECT_EQ(watch.Observe(1, at(301)), env::seconds(0));
+  EXPECT_EQ(watch.Observe(1, at(600)), env::seconds(299));
 }
 
 TEST_F(BackupTest, TheRateIsLimited) {

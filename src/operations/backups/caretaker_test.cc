@@ -217,7 +217,7 @@ TEST_F(CaretakerTest, AfterARestartTheLastWholeBackupCountsWithItsAge) {
   const auto news = std::make_shared<ScheduleNews>();
   Schedule after(options, news);
   ASSERT_FALSE(BackUp(after).ok());
-  ScheduleWatch watch(60, env::Time());
+  ScheduleWatch watch{env::Time()};
   EXPECT_GE(watch.Observe(news->last_whole_seconds, env::Time(), news->age_seconds),
             env::seconds(600));
 }

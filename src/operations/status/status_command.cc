@@ -71,9 +71,11 @@ Result<int> RunStatus(const frontend::Invocation& call) {
   const std::string form = call.Get("write-out");
   if (form != "json" && form != "table") return Invalid("--write-out is json or table");
   const bool json = call.On("json") || form == "json";
-  const auto show = [json](auto answers, bool colour, int64_t unix_ms) -> Inquiry::Shown {
+  const auto show = [json, all = call.On("all")](auto answers, bool colour,
+                                                 int64_t unix_ms) -> Inquiry::Shown {
     const Report report = BestReport(answers, unix_ms);
-    return {json ? monitor::ToJson(report) + "\n" : monitor::Screen(report, colour),
+    if (json) return {monitor::ToJson(report) + "\n", ExitStatus(report)};
+    return {monitor::Screen(report, colour) + (all ? monitor::PromisesScreen(report, colour) : ""),
             ExitStatus(report)};
   };
   return Inquire(call, {frontend::kReportCall.path, "", json, show});
@@ -90,7 +92,8 @@ frontend::Command StatusCommand() {
 member is enough, also without a majority. See docs/operating/status.md.)",
       {{"", "", "", RunStatus}},
       {{"",
-        {{"watch", "", "show it again every second, until Ctrl-C"},
+        {{"all", "", "also list each promise, with its evidence and the age of that"},
+         {"watch", "", "show it again every second, until Ctrl-C"},
          {"json", "", "print the report as one line of JSON"},
          {"write-out|w", "json|table", "the output format, as in etcdctl", "table"}}},
        client::ConnectionFlags()},

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -111,6 +112,24 @@ void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* p
   for (const cairnpb::Store& store : report.stores()) add_store(store.name(), store.backup_ms());
 }
 
+// The report has a bounded number of pieces, the worst first.
+void AddPromises(const cairnpb::Report& report, frontend::MetricsText* page) {
+  for (const cairnpb::Promise& promise : report.promises()) {
+    std::set<std::pair<std::string, std::string>> known;  // a page would add up equal series
+    for (const cairnpb::Evidence& evidence : promise.evidence()) {
+      const std::string member = monitor::MemberConcerned(evidence);
+      if (!known.emplace(member, evidence.subject()).second) continue;
+      page->Gauge("cairn_promise_state",
+                  "1: kept, 2: pending, 3: at risk, 4: old evidence, 5: no evidence, 6: broken",
+                  evidence.state(),
+                  {{"promise", promise.name()},
+                   {"subject", evidence.subject()},
+                   {"member", member},
+                   {"code", evidence.code()}});
+    }
+  }
+}
+
 class FrontEnd final : public StatusService {
  public:
   FrontEnd(member::Host& host, const operations::RunningServices& services,
@@ -191,7 +210,9 @@ class FrontEnd final : public StatusService {
 
   env::Routine<> MakeMetrics(std::function<void(const frontend::MetricsText&)> done) {
     frontend::MetricsText page = co_await source_.GatherMetrics();
-    AddClocksAndBackups(monitor_.CurrentReport(), &page);
+    const cairnpb::Report report = monitor_.CurrentReport();
+    AddClocksAndBackups(report, &page);
+    AddPromises(report, &page);
     AddServiceCalls(&page);
     done(page);
   }

@@ -5,6 +5,7 @@
 
 #include "src/cluster/member/data_copies.h"
 #include "src/cluster/monitor/background.h"
+#include "src/cluster/monitor/promises.h"
 #include "src/cluster/monitor/service_rows.h"
 #include "src/cluster/monitor/words.h"
 #include "src/services/etcd/api/version.h"
@@ -188,6 +189,7 @@ monitor::Observation StatusSource::Observe() const {
   cairnpb::Vitals& vitals = seen.vitals = OfServicesAndCopies();
   vitals.set_name(monitor::Printable(host_.options().name));
   vitals.set_version(std::string(etcd::kProgramVersion));
+  vitals.set_known_promises(static_cast<uint32_t>(monitor::PromiseRules().size()));
   vitals.set_uptime_seconds((seen.now - began_) / env::seconds(1));
   vitals.set_data_bytes(frontend::DataBytes(store));
   vitals.set_log_bytes(host_.log_stats().retained_bytes);

@@ -18,9 +18,10 @@ async function repository() {
   }, backups), small(`Every ${span(every_seconds)}, to `, code(place), more > 0 && `. ${number(more)} more are older`)];
 }
 
-function siteFact({ role, backup, lag_seconds }) {
+function siteFact({ role, backup, lag_seconds, waits_for }) {
   const lag = lag_seconds == null ? "" : `, ${span(lag_seconds)} behind`;
-  return fact("Site", word(role) + lag, backup > 0 && `at the backup ${backup}`);
+  return fact("Site", word(role) + lag,
+    [backup > 0 && `at the backup ${backup}`, waits_for && `waits for ${waits_for}`].filter(Boolean).join("; "));
 }
 
 export function open({ root }) {

@@ -95,12 +95,10 @@ void Schedule::NoteWhole(const Manifest& backup, int64_t now, const Marks& marks
   since_ = std::min(backup.id, marks.full.empty() ? backup.id : *marks.full.begin()).number;
 }
 
-std::optional<env::Duration> ScheduleWatch::Observe(int64_t last_whole_seconds, env::Time now,
-                                                    int64_t age_seconds) {
+env::Duration ScheduleWatch::Observe(int64_t last_whole_seconds, env::Time now,
+                                     int64_t age_seconds) {
   const int64_t before = std::exchange(last_whole_seconds_, last_whole_seconds);
   if (before != last_whole_seconds) changed_ = now - env::seconds(before == 0 ? age_seconds : 0);
-  const env::Duration limit = env::seconds(3 * every_seconds_ + kSignOfLifeSeconds);
-  if (every_seconds_ == 0 || now - changed_ <= limit) return std::nullopt;
   return now - changed_;
 }
 

@@ -64,17 +64,13 @@ class Schedule {
 // Notices that backups have stopped. A schedule that hangs in a dead folder reports no failure.
 class ScheduleWatch {
  public:
-  // 0: there is no schedule.
-  ScheduleWatch(int64_t every_seconds, env::Time now)
-      : every_seconds_(every_seconds), changed_(now) {}
+  explicit ScheduleWatch(env::Time now) : changed_(now) {}
 
-  // Takes the ScheduleNews. Returns for how long the time has stood still, if that is too long. The
-  // first one counts with its age, so that a restart hides nothing.
-  std::optional<env::Duration> Observe(int64_t last_whole_seconds, env::Time now,
-                                       int64_t age_seconds = 0);
+  // Takes the ScheduleNews. Returns for how long the time has stood still. The first one counts with
+  // its age, so that a restart hides nothing.
+  env::Duration Observe(int64_t last_whole_seconds, env::Time now, int64_t age_seconds = 0);
 
  private:
-  int64_t every_seconds_;
   int64_t last_whole_seconds_ = 0;
   env::Time changed_;
 };

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "src/cluster/monitor/background.h"
+#include "src/cluster/monitor/backups.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/worker.h"
 #include "src/operations/backups/repository/upkeep.h"
@@ -98,7 +99,6 @@ void AddBackupCalls(env::FileSystem& files, const config::BackupConfig& config,
 constexpr char kBackupJob[] = "back up";
 constexpr char kCareJob[] = "prune and check backups";
 // These only carry news in the vitals.
-constexpr char kLateJob[] = "back up in time";
 constexpr char kDamageJob[] = "keep backups sound";
 constexpr char kRoomJob[] = "free the room of pruned backups";
 
@@ -249,13 +249,13 @@ class ScheduledJob {
 class MemberSchedule final : public Scheduling {
  public:
   explicit MemberSchedule(const frontend::Process& process)
-      : process_(process), watch_(0, process.env.executor.Now()) {}
+      : process_(process), watch_(process.env.executor.Now()) {}
 
   void Use(config::BackupConfig config) override {
     config_ = std::move(config);
     config_.schedule.member = process_.name;
     news_ = std::make_shared<ScheduleNews>();
-    watch_ = ScheduleWatch(config_.schedule.every_seconds, process_.env.executor.Now());
+    watch_ = ScheduleWatch(process_.env.executor.Now());
     if (is_on() && saving_ == nullptr) {
       saving_ = std::make_unique<ScheduledJob>(process_, kBackupJob);
       caring_ = std::make_unique<ScheduledJob>(process_, kCareJob);
@@ -289,15 +289,19 @@ class MemberSchedule final : public Scheduling {
       monitor::AddBackground({room}, vitals);
     }
     const int64_t last_whole = news_->last_whole_seconds;  // before its age, which is set first
-    const auto silence =
+    const env::Duration age =
         watch_.Observe(last_whole, process_.env.executor.Now(), news_->age_seconds);
-    if (!silence) return;
-    background::JobReport late;
-    late.name = kLateJob;
-    late.failures = 1;
-    late.error =
-        "no whole backup for " + monitor::Span(static_cast<uint64_t>(*silence / env::seconds(1)));
-    monitor::AddBackground({late}, vitals);
+    const std::string span = monitor::Span(static_cast<uint64_t>(age / env::seconds(1)));
+    monitor::AddEvidence(
+        {.promise = monitor::Promise::kBackup,
+         .state = last_whole == 0 ? cairnpb::Promise::PENDING : cairnpb::Promise::KEPT,
+         .subject = "the schedule for " + config_.access.place,
+         .text = last_whole == 0 ? "The schedule has made no whole backup for " + span + "."
+                                 : "The schedule made its last whole backup " + span + " ago.",
+         .age = age,
+         .fresh_seconds =
+             monitor::OverdueSeconds(static_cast<uint64_t>(config_.schedule.every_seconds))},
+        vitals);
   }
 
   void AddConsoleCalls(console::ConsoleCalls& calls) const override {
@@ -356,14 +360,6 @@ void AddBackupRisks(const cairnpb::Report& report, monitor::Risks* risks) {
               " has failed: " + job->error() + ".",
           "Fix the cause. The member retries a backup within five minutes, and a prune after a "
           "later backup.",
-          kPage}});
-  } else if (const auto* late = JobIn(report, kLateJob)) {
-    risks->push_back(
-        {"backups are late",
-         "",
-         {cairnpb::Problem::WARNING, "backup_late",
-          late->member() + " has seen " + late->error() + ".",
-          "Check that the repository answers. If backups take this long, raise --backup-every.",
           kPage}});
   }
   if (const auto* job = JobIn(report, kDamageJob)) {

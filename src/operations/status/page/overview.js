@@ -2,9 +2,9 @@
 
 import { Charts, requestLines } from "./charts.js";
 import { html, show, svg } from "./dom.js";
-import { number, word } from "./format.js";
+import { number, span, word } from "./format.js";
 import { events, memberTable } from "./members.js";
-import { badge, box, colour, link, linked, manualLink, section, small, tone } from "./parts.js";
+import { badge, box, colour, link, linked, manualLink, rows, section, small, tone } from "./parts.js";
 
 const SIGNS = { good: "M7 12.5l3.5 3.5L17 9", warn: "M12 6.5v7M12 17.5v0", bad: "M8 8l8 8M16 8l-8 8" };
 
@@ -24,6 +24,14 @@ function problem(own, all) {
         command && [html("kbd", {}, command), " "], page && manualLink(page)),
       all.filter(({ cause }) => last && cause === code).map((effect) => small(effect.what))));
 }
+
+function evidence({ state, text, member, age_seconds }) {
+  const age = ["pending", "missing"].includes(state) ? "no evidence" : `${span(age_seconds)} old`;
+  return html("div", {}, text, " ", html("span", { class: "quiet" }, `(${member && `${member}, `}${age})`));
+}
+
+const promiseTable = ({ promises }) => rows("promises",
+  { Promise: (p) => p.text, State: (p) => badge(p.state), Evidence: (p) => p.evidence.map(evidence) }, promises);
 
 // For a service that brings no page.
 const plainTile = ({ name }) => ({
@@ -49,8 +57,9 @@ export function open({ root, report: { services }, tiles: known, signal }) {
     head: (report) => headOf(tile, report),
     lines: () => tile.lines?.(colour(i)) ?? requestLines(tile.service, colour(i)),
   })));
-  const [top, bottom] = [html("section", { class: "card" }), box("halves")];
-  show(root, top, charts.element, bottom);
+  const [top, bottom, list] = [html("section", { class: "card" }), box("halves"), box("evidence")];
+  show(root, top, charts.element, bottom,
+    section("Promises", manualLink("docs/operating/status.md#promises")), list);
   return (report) => {
     const causes = report.problems.filter(({ cause }) => !cause);
     show(top, verdict(report), html("ul", { id: "problems" }, causes.map((each) => problem(each, report.problems))));
@@ -58,5 +67,6 @@ export function open({ root, report: { services }, tiles: known, signal }) {
     show(bottom,
       html("div", {}, section("Members"), memberTable(report, ["Member", "State", "Role", "Lag"])),
       html("div", {}, section("Latest events", link(["members"], "All events")), events(report, 5)));
+    show(list, promiseTable(report));
   };
 }

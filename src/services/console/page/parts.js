@@ -5,10 +5,10 @@ import { sentence, word } from "./format.js";
 
 // For healths, severities, states and kinds of events.
 const TONES = {
-  good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded", "whole", "live", "latest", "leader"],
+  good: ["healthy", "ok", "member_up", "alarm_ended", "succeeded", "whole", "live", "latest", "leader", "kept"],
   bad: ["failing", "critical", "down", "stopped", "no_leader", "alarm", "failed", "damaged"],
   plain: ["note", "started", "membership", "moving", "running", "replaced", "new", "unused", "draining", "drained",
-    "follower", "witness"],
+    "follower", "witness", "pending", "at_risk"],
 };
 export const tone = (name) => Object.keys(TONES).find((key) => TONES[key].includes(name)) ?? "warn";
 // The class that gives a member, or another line of a chart, its colour.

@@ -30,6 +30,7 @@
 #include "src/services/mount/wiring/lost_files.h"
 #include "src/services/mount/wiring/mount_flags.h"
 #include "src/services/mount/wiring/operator_calls.h"
+#include "src/services/mount/wiring/room.h"
 #include "src/services/router/etcd_front_end.h"
 #include "src/store/auth/rights.h"
 
@@ -119,6 +120,7 @@ class MountFigures final : public frontend::Running {
 };
 
 void MountFigures::Describe(cairnpb::Vitals* vitals) const {
+  AddRoomOfFileSystems(host_, vitals);
   if (!hosted_.has_gateway() || count() == 0) return;
   const HostedMounts::Figures figures = hosted_.FiguresOf(host_.lane());
   monitor::AddRow({.service = "Mounts",

@@ -26,6 +26,7 @@
 #include "src/services/s3/config/s3_flags.h"
 #include "src/services/s3/gateway/gateway.h"
 #include "src/services/s3/wiring/bucket_command.h"
+#include "src/services/s3/wiring/bucket_room.h"
 #include "src/services/s3/wiring/console_calls.h"
 #include "src/services/s3/wiring/hosted_gateway.h"
 #include "src/services/s3/wiring/key_command.h"
@@ -146,13 +147,15 @@ class RunningS3 final : public frontend::Running {
       : url_(s3.url),
         region_(s3.region),
         hosted_(std::move(hosted)),
-        restore_(hosted_->node(), process.config.writes_objects, process.calls) {}
+        restore_(hosted_->node(), process.config.writes_objects, process.calls),
+        room_(hosted_->node()) {}
 
   void Stop(env::Duration grace, env::Task done) override {
     hosted_->Shutdown(grace, std::move(done));
   }
   void Describe(cairnpb::Vitals* vitals) const override {
     vitals->set_s3_url(url_);
+    room_.Describe(vitals);
     if (!hosted_->has_gateway()) return;
     const GatewayStats stats = hosted_->stats();
     AddGatewayRow(stats, vitals);
@@ -170,6 +173,7 @@ class RunningS3 final : public frontend::Running {
   const std::string url_, region_;
   const std::unique_ptr<HostedGateway> hosted_;
   RestoreCall restore_;
+  BucketRoom room_;
 };
 
 Result<std::unique_ptr<frontend::Running>> StartS3(const S3Config& s3,
