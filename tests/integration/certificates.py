@@ -37,12 +37,12 @@ class Authority:
     def path(self, name):
         return str(self.folder / name)
 
-    def sign(self, name, hosts="IP:127.0.0.1,DNS:localhost", subject=None, days=1):
+    def sign(self, name, hosts="IP:127.0.0.1,DNS:localhost", subject=None, days=1, purposes="serverAuth,clientAuth"):
         """Makes NAME.pem and NAME.key, or replaces them. By default NAME is also the common name."""
         openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                 "-subj", subject or f"/CN={name}", "-keyout", f"{name}.key.new", "-out", f"{name}.csr",
                 folder=self.folder)
-        (self.folder / f"{name}.ext").write_text(f"subjectAltName={hosts}\nextendedKeyUsage=serverAuth,clientAuth\n")
+        (self.folder / f"{name}.ext").write_text(f"subjectAltName={hosts}\nextendedKeyUsage={purposes}\n")
         openssl("x509", "-req", "-in", f"{name}.csr", "-CA", f"{self.name}.pem", "-CAkey", f"{self.name}.key",
                 "-CAcreateserial", "-days", str(days), "-extfile", f"{name}.ext", "-out", f"{name}.pem.new",
                 folder=self.folder)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """TLS for clients and members, with etcdctl and Python's own TLS as clients."""
 
+import json
 import pathlib
 import shutil
 import signal
@@ -104,6 +105,18 @@ class Tls(unittest.TestCase):
                 wait_for(lambda m=member: cluster.get("key", on=m) == "other" and
                          "using changed certificate files" in m.log_text(),
                          f"{member.name} uses the new files", explain=cluster.logs)
+
+            # The open connections go on, but no member could return from a restart.
+            def faults():
+                flags = [f"--endpoints={follower.client_url()}", *self.authority.etcdctl_flags("client")]
+                said = subprocess.run([BINARY, "status", "--json", *flags], capture_output=True, timeout=PATIENCE_S)
+                problems = json.loads(said.stdout).get("problems", [])
+                return [each["what"] for each in problems if each["code"] == "restart_fails"]
+
+            self.assertEqual(faults(), [])
+            self.authority.sign("member", purposes="serverAuth")
+            wait_for(lambda: len(faults()) == 3, "the status warns of each member", explain=cluster.logs)
+            self.assertIn("would refuse the certificate", faults()[0])
 
     def test_an_authority_is_replaced_by_one_of_the_same_name(self):
         """The steps of docs/operating/security.md. After each, a member restarts, so that it needs new handshakes."""

@@ -198,6 +198,9 @@ class Trust(unittest.TestCase):
         self.refused(stranger, of_boss)
         wait_for(lambda: not m1.accepts(2379, boss) and not m1.accepts(2379, second), "both are revoked")
         self.assertTrue(m1.accepts(2379, anna))
+        self.assertEqual(m1.certify("anna", self.folder / "brief", root, seconds=30), 0)
+        wait_for(lambda: "of the user anna expire" in m1.run("cairn", "status", "--json").stdout, "the status names it")
+        self.assertEqual(m1.call("Revoke", (self.folder / "brief.id").read_bytes(), root)[0], 0)
 
         m1.must("cairn", "backup", self.folder / "saved")
         later = self.folder / "later"

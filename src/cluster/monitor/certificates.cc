@@ -68,4 +68,29 @@ Risks RisksOfCertificates(const std::string& name, const cairnpb::Machine& machi
   return found;
 }
 
+std::vector<Evidence> EvidenceOfCertificates(const cairnpb::Report& report) {
+  std::vector<Evidence> all;
+  for (const cairnpb::Member& member : report.members()) {
+    const auto& certificates = member.machine().certificates();
+    if (certificates.empty()) continue;
+    const Risks risks = RisksOfCertificates(member.name(), member.machine(), report.time_ms());
+    for (const Risk& risk : risks) {
+      const bool note = risk.finding.severity == Problem::NOTE;
+      all.push_back({.promise = Promise::kCertificates,
+                     .state = note ? cairnpb::Promise::AT_RISK : cairnpb::Promise::BROKEN,
+                     .subject = member.name() + " " + risk.subject,
+                     .text = risk.finding.what,
+                     .code = risk.finding.code,
+                     .advice = risk.finding.advice});
+    }
+    if (!risks.empty()) continue;
+    const Certificate& first = *std::ranges::min_element(certificates, {}, &Certificate::ends_ms);
+    all.push_back({.promise = Promise::kCertificates,
+                   .subject = member.name(),
+                   .text = "The first to end is in " + first.flag() + ", and " +
+                           LifeOf(first, report.time_ms()) + "."});
+  }
+  return all;
+}
+
 }  // namespace cairn::monitor

@@ -346,6 +346,11 @@ TEST_F(MonitorTest, EachMemberShowsTheDisksAndCertificatesOfTheOthers) {
   machine.mutable_disks(0)->set_free_bytes(240 << 20);
   Run(1);
   EXPECT_EQ(Verdict(), "DEGRADED certificate_expired disk_low");
+  const Report report = CurrentReport();
+  const auto promise =
+      std::ranges::find(report.promises(), "certificates", &cairnpb::Promise::name);
+  ASSERT_NE(promise, report.promises().end());
+  EXPECT_EQ(promise->state(), cairnpb::Promise::BROKEN);
   EXPECT_NE(Screen(CurrentReport(), false).find("on m3: 240 MiB free of 1 GiB"), std::string::npos);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "src/cluster/monitor/backups.h"
+#include "src/cluster/monitor/certificates.h"
 #include "src/cluster/monitor/room.h"
 #include "src/cluster/monitor/site.h"
 
@@ -27,17 +28,18 @@ constexpr PromiseRule kPromiseRules[] = {
      .from = From::kEachMember,
      .fresh_seconds = 120,
      .code = "restart_fails",
-     .advice = "Mend this before the member stops.",
-     .page = "docs/operating/status.md"},
+     .advice = "Mend this before the member stops. It still runs on what it has read earlier.",
+     .page = "docs/operating/monitoring.md#restarts"},
     {.promise = Promise::kCertificates,
      .name = "certificates",
-     .text = "No certificate in use is about to end",
-     .from = From::kEachMember,
+     .text = "No certificate of a member is about to end",
+     .from = From::kAnyMember,
      .fresh_seconds = 120,
      .applies = HasCertificates,
      .code = "certificate_expiring",
      .advice = "Renew it.",
-     .page = "docs/operating/monitoring.md#certificates"},
+     .page = "docs/operating/monitoring.md#certificates",
+     .of_report = EvidenceOfCertificates},
 
     // The data, and the sites.
     {.promise = Promise::kBackup,
@@ -104,6 +106,16 @@ constexpr PromiseRule kPromiseRules[] = {
      .code = "fs_nearly_full",
      .advice = "Delete files, or use `cairn fs quota`.",
      .page = "docs/operating/monitoring.md#quotas"},
+
+    {.promise = Promise::kUserCertificates,
+     .name = "user_certificates",
+     .text = "No certificate of a user is about to end",
+     .from = From::kAnyMember,
+     .fresh_seconds = 120,
+     .applies = [](const cairnpb::Report&) { return false; },  // only with a CA of its own
+     .code = "certificate_expiring",
+     .advice = "Renew it.",
+     .page = "docs/operating/certificates.md#certificates-that-end"},
 };
 
 constexpr bool RulesAreInOrder() {

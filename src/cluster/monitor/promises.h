@@ -26,6 +26,7 @@ enum class Promise {
   kStoreRoom,
   kBucketRoom,
   kFileRoom,
+  kUserCertificates,
 };
 
 struct Evidence;

@@ -162,6 +162,8 @@ Risks RisksOfPromises(const cairnpb::Report& report) {
       if (evidence.state() < Verdict::AT_RISK) continue;
       // The alarms are problems by themselves.
       if (evidence.code() == "no_space" || evidence.code() == "store_alarm") continue;
+      // So are these, which each machine logs for itself even before it has joined.
+      if (promise.name() == "certificates" && evidence.code().starts_with("certificate_")) continue;
       if (++told[evidence.code()] > kMostAlike) continue;
       const bool note = evidence.state() == Verdict::AT_RISK;
       const std::string member = MemberConcerned(evidence);

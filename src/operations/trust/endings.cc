@@ -38,7 +38,7 @@ monitor::Evidence NoteOn(const Ending& ending, int64_t now) {
   const std::string subject =
       "certificate " + id + " of " + (ending.of_user ? "the user " : "") + *ending.name;
   const bool ended = ending.until < now;
-  return {.promise = monitor::Promise::kCertificates,
+  return {.promise = monitor::Promise::kUserCertificates,
           .state = cairnpb::Promise::AT_RISK,
           .subject = "the " + subject,
           .text = "The " + subject +
@@ -51,8 +51,7 @@ monitor::Evidence NoteOn(const Ending& ending, int64_t now) {
                                       "cert create`."
                                     : "Sign it again, and run `cairn cert record FILE`.") +
                     " If it was replaced, or nobody needs it:",
-          .command = "cairn cert rm " + id,
-          .page = "docs/operating/certificates.md#certificates-that-end"};
+          .command = "cairn cert rm " + id};
 }
 
 }  // namespace
@@ -75,11 +74,12 @@ std::vector<monitor::Evidence> Endings::Judge(const trust::Record& record, int64
       found.push_back(NoteOn(ending, now));
   }
   lives_ = std::move(lives);
-  if (!found.empty() || all.empty()) return found;
-  found.push_back({.promise = monitor::Promise::kCertificates,
-                   .subject = "the certificates of users",
-                   .text = "The first to end is that of " + *all.front().name + ", in " +
-                           monitor::Span(all.front().until - now) + "."});
+  if (!found.empty()) return found;
+  found.push_back({.promise = monitor::Promise::kUserCertificates,
+                   .text = all.empty()
+                               ? "The cluster has recorded none."
+                               : "The first to end is that of " + *all.front().name + ", in " +
+                                     monitor::Span(all.front().until - now) + "."});
   return found;
 }
 

@@ -19,7 +19,7 @@ inline std::string CertificateId(const std::string& key) { return key.substr(0, 
 class Endings {
  public:
   // Call this regularly, once the record is up to date. Times are in seconds. Those that end first
-  // come first. The result is empty if no certificate is valid or has just ended.
+  // come first.
   std::vector<monitor::Evidence> Judge(const trust::Record& record, int64_t now,
                                        int64_t usual_lifetime);
 
