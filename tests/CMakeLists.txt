@@ -13,7 +13,7 @@ if(MOLD AND NOT CMAKE_CROSSCOMPILING)
 endif()
 
 foreach(name data_port_table layering system_use file_length docs_lines docs_links library_page mutations_page profile
-    gaps lives old_forms progress raft_rules release)
+    duties gaps lives old_forms progress raft_rules release)
   add_test(NAME ${name}_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   set_tests_properties(${name}_test PROPERTIES TIMEOUT 60 LABELS tree)
 endforeach()

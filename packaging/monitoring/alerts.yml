@@ -10,6 +10,36 @@ groups:
           summary: "No member of {{ $labels.job }} is seen to lead. Writes and linearizable reads fail."
           description: The log of each member says who is missing. If they are gone for good, read docs/operating/recovery.md.
 
+      # The members judge their promises, for these alerts as for cairn status: backups, a standby's lag, quotas,
+      # certificates, and whether a restart would work. The label `code` is that of the problem in the status.
+      - alert: CairnPromiseBroken
+        # Alarms and invalid certificates have alerts of their own.
+        expr: >-
+          max by (job, promise, code, subject, member)
+          (cairn_promise_state{job=~".*cairn.*", promise!="certificates", code!~"no_space|store_alarm"}) == 6
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has the problem {{ $labels.code }}: {{ $labels.subject }} {{ $labels.member }}"
+          description: cairn status says what to do; see docs/operating/status.md.
+
+      - alert: CairnPromiseUnproven
+        expr: max by (job, promise, code, subject, member) (cairn_promise_state{job=~".*cairn.*"}) >= 4 <= 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no fresh evidence for its promise {{ $labels.promise }}: {{ $labels.code }}."
+          description: cairn status --all shows the last evidence, and what to do; see docs/operating/status.md.
+
+      - alert: CairnPromiseAtRisk
+        expr: max by (job, promise, code, subject, member) (cairn_promise_state{job=~".*cairn.*"}) == 3
+        for: 10m
+        # A cluster may have no backups on purpose.
+        labels: {severity: '{{ if eq $labels.code "backup_missing" }}info{{ else }}warning{{ end }}'}
+        annotations:
+          summary: "{{ $labels.job }} has the note {{ $labels.code }}: {{ $labels.subject }} {{ $labels.member }}"
+          description: cairn status says what to do; see docs/operating/status.md.
+
       - alert: CairnMemberDown
         expr: up{job=~".*cairn.*"} == 0
         for: 3m
@@ -61,16 +91,6 @@ groups:
           summary: "{{ $labels.job }} refuses writes that add data."
           description: Make room and disarm the alarm, as in docs/operating/capacity.md.
 
-      - alert: CairnQuotaNearlyFull
-        expr: |
-          etcd_mvcc_db_total_size_in_bytes{job=~".*cairn.*"}
-          / (etcd_server_quota_backend_bytes{job=~".*cairn.*"} > 0) > 0.8
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its space quota."
-          description: Compact, or raise the quota, as in docs/operating/capacity.md.
-
       - alert: CairnStatesDiffer
         expr: max by (job) (etcd_debugging_server_alarms{job=~".*cairn.*", alarm_type="CORRUPT"}) == 1
         labels: {severity: critical}
@@ -120,16 +140,6 @@ groups:
         annotations:
           summary: "An alarm stops writes to the store {{ $labels.store }} of {{ $labels.job }}."
           description: Run cairn store status; see docs/operating/stores.md.
-
-      - alert: CairnStoreNearlyFull
-        expr: |
-          max by (job, store) (cairn_copy_data_bytes{job=~".*cairn.*"}
-          / (cairn_copy_quota_bytes{job=~".*cairn.*"} > 0)) > 0.8
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The store {{ $labels.store }} uses {{ $value | humanizePercentage }} of its space quota."
-          description: Delete keys and compact, or run cairn store quota; see docs/operating/stores.md.
 
       - alert: CairnCopyStuck
         expr: cairn_copy_serves{job=~".*cairn.*"} == 0
@@ -230,10 +240,12 @@ groups:
           description: Free space or enlarge the disk, before new data is refused; see docs/operating/monitoring.md.
 
       - alert: CairnCertificateExpiresSoon
+        # Only for witnesses, data nodes and workers, which judge no promises.
         expr: |
           cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*"} - time() > 0 < clamp_max(
             (cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*"}
             - cairn_certificate_start_timestamp_seconds{job=~".*cairn.*"}) / 10, 30 * 86400)
+          unless on (job, instance) cairn_promise_state{job=~".*cairn.*"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -242,12 +254,14 @@ groups:
 
       - alert: CairnCertificateInvalid
         expr: |
-          cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*", spare="false"} < time()
-          or cairn_certificate_start_timestamp_seconds{job=~".*cairn.*", spare="false"} > time()
+          max by (job, subject) (cairn_promise_state{job=~".*cairn.*", promise="certificates"}) == 6
+          or (cairn_certificate_expiry_timestamp_seconds{job=~".*cairn.*", spare="false"} < time()
+          or cairn_certificate_start_timestamp_seconds{job=~".*cairn.*", spare="false"} > time())
+          unless on (job, instance) cairn_promise_state{job=~".*cairn.*"}
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A certificate in {{ $labels.flag }} of {{ $labels.instance }} has expired, or is not yet valid."
+          summary: "A certificate has expired, or is not yet valid: {{ $labels.instance }} {{ $labels.subject }}"
           description: New connections fail. Renew it and replace the file; see docs/operating/monitoring.md.
 
       - alert: CairnClocksDiffer
@@ -257,56 +271,6 @@ groups:
         annotations:
           summary: "The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}."
           description: Synchronise them. cairn status names the member; see docs/operating/monitoring.md.
-
-      - alert: CairnBackupLate
-        expr: >-
-          time() - max by (job) (cairn_backup_scheduled_timestamp_seconds{job=~".*cairn.*"})
-          > 2 * min by (job) (cairn_backup_interval_seconds{job=~".*cairn.*"} > 0)
-          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The schedule of {{ $labels.job }} has made no whole backup for two of its intervals."
-          description: cairn status shows the error; see docs/operating/backup.md.
-
-      - alert: CairnBackupOld
-        expr: >-
-          time() - max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"} > 0) > 36 * 3600
-          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "The last backup of the store {{ $labels.store }} is {{ $value | humanizeDuration }} old."
-          description: Check the job that makes backups; see docs/operating/backup.md.
-
-      - alert: CairnBackupMissing
-        expr: >-
-          max by (job, store) (cairn_store_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
-          unless on (job) cairn_site_role{job=~".*cairn.*"} > 0
-        for: 36h
-        labels: {severity: info}
-        annotations:
-          summary: "No backup of the store {{ $labels.store }} of {{ $labels.job }} is known."
-          description: Run cairn backup regularly; see docs/operating/backup.md.
-
-      - alert: CairnStandbyLate
-        expr: >-
-          max by (job) (cairn_standby_lag_seconds{job=~".*cairn.*"}) > 2 * 3600
-          and on (job) cairn_site_role{job=~".*cairn.*"} == 1
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind."
-          description: This limit suits hourly backups, so lower it to fit yours; see docs/operating/standby.md.
-
-      - alert: CairnStandbyEmpty
-        expr: >-
-          min by (job) (cairn_standby_backup_timestamp_seconds{job=~".*cairn.*"}) == 0
-          and on (job) cairn_site_role{job=~".*cairn.*"} == 1
-        for: 6h
-        labels: {severity: warning}
-        annotations:
-          summary: "A member of the standby {{ $labels.job }} has applied no backup."
-          description: The first one takes as long as a restore; see docs/operating/standby.md.
 
       - alert: CairnSiteSuperseded
         expr: max by (job) (cairn_site_role{job=~".*cairn.*"}) == 5

@@ -247,6 +247,7 @@ class TwoMounts(Case):
                 os.pwrite(file.fileno(), bytes(100_000), MIB)
                 os.fsync(file.fileno())
                 self.fails(error, file.write, b"into a hole")
+                wait_for(lambda: f" {name} uses " in self.cluster.cairn("status").stdout, "the status names it")
                 os.pwrite(file.fileno(), b"a", MIB)
                 with mmap.mmap(file.fileno(), 0) as mapped:
                     mapped[9000], mapped[-1] = b"bc"

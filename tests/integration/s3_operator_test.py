@@ -115,6 +115,12 @@ class Operator(unittest.TestCase):
             self.assertRegex(self.cairn("disk", "ls"), rf"m1 +{member.disk} +ok ")
             self.cluster.wait_status(r"HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
             wait_for(lambda: "keys_open" in [problem["code"] for problem in self.report()["problems"]], "it has a code")
+            self.cairn("bucket", "quota", "bucket", "10KiB")
+            full = 'subject="the bucket bucket",member="",code="bucket_nearly_full"} 6'
+            wait_for(lambda: full in member.get("/metrics")[1], full, explain=lambda: str(self.report()["promises"]))
+            self.assertRegex(self.cairn("status", "--all", status=1),
+                             r"(?s)WARNING +The bucket bucket uses 100% of its quota.*BROKEN +Buckets have room")
+            self.cairn("bucket", "quota", "bucket", "15KiB")
             counted = 'cairn_s3_requests_total{operation="UploadPart",code="200"} 1'
             wait_for(lambda: counted in member.get("/metrics")[1], counted, explain=lambda: member.get("/metrics")[1])
 

@@ -81,6 +81,7 @@ class Page(unittest.TestCase):
             browser.open(m1.client_url())
             browser.wait_for_text("#verdict", "The cluster serves")
             browser.wait_for_text("#members", "Leader")
+            browser.wait_for_text("#promises", "The default store uses 0% of its quota")
             browser.choose("All events")
             browser.wait_for_text("#details #events", "leads in term")
             self.assertEqual(browser.text("#members .key").splitlines(), [MARKUP, "m1", "m2"])

@@ -12,7 +12,7 @@ from .model import HEALTH, PROCESS, RIGHTS, SERVICE, HealthJudge, Violation, per
 from .services import ERRORS
 
 # These tell of the last half minute or of a slow machine. Only the end of a life waits for them to go.
-AFTERMATH = {"requests_fail", "slow_disk", "backup_fails", "backup_late"}
+AFTERMATH = {"requests_fail", "slow_disk", "backup_fails", "backup_late", "site_unwatched"}
 
 
 def warnings(site, report, ignored=()):
