@@ -72,10 +72,19 @@ void Fields(auto& io, Is<Candidate> auto& v) {
 struct Obstacle {
   friend bool operator==(const Obstacle&, const Obstacle&) = default;
 
-  bool blind = false;  // the member cannot open the repository, so another does the leader's part
+  // The member cannot open the repository, or keep its stage. So another does the leader's part.
+  bool unfit = false;
   std::string text = {};
 };
-void Fields(auto& io, Is<Obstacle> auto& v) { io(v.blind, v.text); }
+void Fields(auto& io, Is<Obstacle> auto& v) { io(v.unfit, v.text); }
+
+struct Rehearsal {
+  friend bool operator==(const Rehearsal&, const Rehearsal&) = default;
+
+  uint64_t bytes = 0;      // of objects and files that it has read
+  uint64_t switch_ms = 0;  // an estimate for the restart of the members; 0: none has succeeded
+};
+void Fields(auto& io, Is<Rehearsal> auto& v) { io(v.bytes, v.switch_ms); }
 
 // A command has the whole next record. It takes effect only on the record that its proposer has seen.
 struct SiteRecord {
@@ -133,6 +142,7 @@ struct SiteRecord {
   uint64_t master_key = 0;        // that the candidate's bytes need
   std::string lacks = {};         // a forced promotion goes on without this
   std::string refusal = {};       // why the last promotion or rehearsal has given up
+  Rehearsal rehearsal = {};
   std::map<uint64_t, Obstacle> obstacles = {};  // by member, or by group
 
   // Of a standby:
@@ -149,7 +159,8 @@ void Fields(auto& io, Is<SiteRecord> auto& v) {
      v.only_planned, v.wanted_backup, v.planned, v.takeovers, v.is_final, v.plan,
      codec::Fixed(v.settles));
   io.Tail(true, v.order, v.phase, v.revocable, v.rehearses, v.candidate, v.away, v.master_key,
-          v.lacks, v.refusal, v.obstacles, v.checks_locks, v.passed_over, v.formers, v.known_as);
+          v.lacks, v.refusal, v.rehearsal, v.obstacles, v.checks_locks, v.passed_over, v.formers,
+          v.known_as);
   io.Check(v.role <= SiteRole::kSuperseded && v.phase <= SitePhase::kClaim);
   io.SkipRest();
 }

@@ -1,15 +1,20 @@
 // What sites tell each other through their repository (docs/reference/formats/backup.md#sites).
-// They have no other connection. Most of these files are written once, and the first writer wins.
+// They have no other connection. Most of these files never change, and a Race decides their content.
 //
 // All calls block.
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "src/cluster/apply/site.h"
 #include "src/operations/backups/repository/repository.h"
+#include "src/operations/backups/wiring/backup_flags.h"
+#include "src/operations/sites/protocol/machine.h"
+#include "src/operations/sites/protocol/race.h"
 
 namespace cairn::standby {
 
@@ -20,7 +25,9 @@ struct HandOver {
 };
 void Fields(auto& io, Is<HandOver> auto& v) { io(v.fence, v.backup); }
 
-enum class Verdict : uint8_t { kTaken = 1, kCancelled = 2 };
+Result<std::unique_ptr<backup::Repository>> OpenRepository(env::FileSystem& files,
+                                                           const config::BackupConfig& config,
+                                                           std::function<bool()> gives_up);
 
 // It exists once another site has taken over from this one.
 std::string SuccessorFile(uint64_t site);
@@ -30,12 +37,16 @@ class SiteMarks {
  public:
   explicit SiteMarks(const backup::Repository& repository) : repository_(repository) {}
 
+  // Fails unless this process can write there, and at once reads and lists what it has written.
+  Status ProveTarget() const;
+
   // 0: nobody has taken over from it.
   Result<uint64_t> SuccessorOf(uint64_t site) const;
   // Returns the site's successor, which is another one if that was faster.
   Result<uint64_t> TakeOver(uint64_t site, uint64_t successor) const;
 
-  Result<std::optional<HandOver>> LastHandOver(uint64_t site) const;
+  // The site's last one, unless it has taken that back.
+  Result<std::optional<HandOver>> OpenHandOver(uint64_t site) const;
   Status Announce(uint64_t site, const HandOver& hand_over) const;
   // A standby may take a hand-over at the moment when its site takes it back. Returns who was first.
   Result<Verdict> Decide(uint64_t site, NodeId fence, Verdict wanted) const;
@@ -48,11 +59,16 @@ class SiteMarks {
   Status Pin(uint64_t standby, NodeId reader, const backup::Manifest& manifest) const;
   // Ends its other pins. Without `kept`, it ends all.
   Status Unpin(uint64_t standby, NodeId reader, backup::BackupId kept = {}) const;
+  // As the pins tell it, of the slowest reader that has begun.
+  enum class Applying : uint8_t { kDone, kNotBegun, kUnderWay };
+  Result<Applying> ProgressWith(backup::BackupId backup) const;
 
  private:
   template <class T>
   Result<std::optional<T>> Read(const std::string& name) const;
   Result<uint64_t> ReadNumber(const std::string& name) const;
+  Result<std::vector<Claim>> ListClaims(const std::string& name) const;
+  Result<uint64_t> RunRace(const std::string& name, uint64_t number) const;
   Result<uint64_t> WriteOnce(const std::string& name, uint64_t number) const;
   std::string Sealed(const std::string& name, const std::string& plain) const;
 

@@ -11,16 +11,25 @@
 #include "src/cluster/membership/lineage.h"
 #include "src/cluster/monitor/site.h"
 #include "src/cluster/monitor/words.h"
+#include "src/objects/node/removal.h"
 #include "src/operations/sites/calls.h"
 #include "src/operations/sites/fence_keeper.h"
+#include "src/operations/sites/lookout.h"
 #include "src/operations/sites/site_job.h"
+#include "src/operations/sites/trials.h"
 #include "src/services/frontend/call_table.h"
 #include "src/services/frontend/metrics_text.h"
 
 namespace cairn::standby {
 namespace {
 
-constexpr env::Duration kIdleSiteTick = env::seconds(1), kBusySiteTick = env::milliseconds(200);
+constexpr env::Duration kIdleSiteTick = env::seconds(1), kFencedSiteTick = env::milliseconds(200);
+// A switch has a dozen steps, and clients wait for each.
+constexpr env::Duration kSwitchTick = env::milliseconds(20);
+
+bool HasOrder(const apply::SiteRecord& site) {
+  return site.order != 0 || site.cancels || site.role == apply::SiteRole::kPromoting;
+}
 
 class SiteService final : public frontend::Running {
  public:
@@ -29,29 +38,43 @@ class SiteService final : public frontend::Running {
         host_(parts.host),
         rules_(parts.settings),
         member_(host_, parts.restart),
+        trials_(host_.executor(), process_.env.files),
         runner_(host_.executor(), "", kIdleSiteTick, [this] { Tick(); }),
         fences_(host_, runner_) {
     process_.calls.Add(kGetSiteCall,
                        [this](const auto& call) { return Do(std::nullopt, call.deadline); });
     process_.calls.Add(kOrderSiteCall,
                        [this](const auto& call) { return Do(call.request, call.deadline); });
+    process_.calls.Add(kTryToFollowCall,
+                       [this](const auto& call) { return Try(call.request, call.deadline); });
     Tick();
   }
 
   void Stop(env::Duration, env::Task done) override {
     stopped_ = true;
     if (thread_) thread_->Stop();
+    if (lookout_thread_) lookout_thread_->Stop();
     done();
   }
 
   void Describe(cairnpb::Vitals* vitals) const override {
     if (thread_ && (site_.role != apply::SiteRole::kActive || site_.settles != 0))
       thread_->Describe(vitals);
-    if (site_.role == apply::SiteRole::kActive) return;
+    if (site_.role == apply::SiteRole::kActive) {
+      if (site_.order != 0) vitals->set_prepares_hand_over(monitor::Printable(Obstacle()));
+      if (!place_.empty())
+        vitals->set_unwatched_seconds((host_.executor().Now() - watched_at_) / env::seconds(1));
+      return;
+    }
     cairnpb::Site& site = *vitals->mutable_site();
     site.set_role(static_cast<cairnpb::Site::Role>(site_.role));
     site.set_repository(monitor::Printable(place_));
     if (!site_.follows() && site_.successor != 0) site.set_successor(log::Hex(site_.successor));
+    site.set_waits_for(monitor::Printable(Obstacle()));
+    if (const Rival rival = Progress().rival; site_.follows() && rival.identity != 0) {
+      site.set_rival(log::Hex(rival.identity));
+      site.set_rival_backup(rival.backup);
+    }
     const apply::SiteBackup backup = site_.follows() ? Progress().applied : site_.backup;
     if (backup.number == 0) return;
     site.set_backup(backup.number);
@@ -77,41 +100,66 @@ class SiteService final : public frontend::Running {
   int64_t NowSeconds() const { return host_.executor().UnixNanos() / 1'000'000'000; }
   SiteJob::Progress Progress() const { return job_ ? job_->progress() : SiteJob::Progress(); }
 
+  std::string Obstacle() const {
+    return first() != nullptr && HasOrder(site_) ? ObstacleOf(ViewOf(host_)) : "";
+  }
+
   void Tick() {
     if (first() == nullptr || host_.identity() == 0) return;
-    const uint64_t before = site_.number;
-    site_ = apply::ReadSite(first()->store(), host_.identity());
-    if (site_.number != before) {
-      // A start without a majority sees only what was flushed.
+    const apply::SiteRecord before =
+        std::exchange(site_, apply::ReadSite(first()->store(), host_.identity()));
+    // A start without a majority sees only what was flushed.
+    if (site_.role != before.role || site_.source != before.source || site_.plan != before.plan)
       first()->store().Flush();
-      runner_.SetTick(site_.role == apply::SiteRole::kActive ? kIdleSiteTick : kBusySiteTick);
+    if (site_.number != before.number) {
+      runner_.SetTick(HasOrder(site_)                          ? kSwitchTick
+                      : site_.role == apply::SiteRole::kActive ? kIdleSiteTick
+                                                               : kFencedSiteTick);
     }
     FollowSettings();
+    const uint64_t looks = lookout_ ? lookout_->looks() : 0;
+    if (std::exchange(looks_, looks) != looks || place_.empty() || site_.role != before.role)
+      watched_at_ = host_.executor().Now();
+    if (!thread_) return;
+    // The backup or the reading of an order that has ended could go on for hours.
+    if (before.order != 0 && site_.order != before.order) thread_->Restart();
+    if (HasOrder(site_) || site_.number != before.number) thread_->Wake();
+  }
+
+  Result<config::BackupConfig> ConfigOf(const apply::SettingsRecord& settings) const {
+    return config::ParseBackup(
+        rules_.Resolve(settings.values, settings.owner == host_.identity()).flags);
   }
 
   // It does not wait for a leader to confirm them, as other services do. A member that has missed a
   // promotion has no leader, and only the repository tells it why.
   void FollowSettings() {
     const apply::SettingsRecord settings = apply::ReadSettings(first()->store());
-    const bool needed = site_.role != apply::SiteRole::kActive;
+    const bool needed = site_.role != apply::SiteRole::kActive || site_.order != 0;
     const bool changed = std::exchange(settings_, settings.number) != settings.number;
     if (!changed && (job_ || !needed)) return;
-    const config::FlagValues flags =
-        rules_.Resolve(settings.values, settings.owner == host_.identity()).flags;
-    Result<config::BackupConfig> config = config::ParseBackup(flags);
+    Result<config::BackupConfig> config = ConfigOf(settings);
     if (changed) background::LogFailure("read the settings of backups")(config);
     if (!config.ok()) return;
     place_ = config->access.place;
     if (!job_ && place_.empty() && !needed) return;
     if (!job_) {
+      const config::FlagValues flags = rules_.Resolve(settings.values, false).flags;
       job_.emplace(
           process_.env.files, member_,
           SiteJob::Options{process_.name, StageFolder(process_.config.data_dir),
-                           std::string(flags.Get("master-key-file")), host_.options().files.open});
+                           std::string(flags.Get("master-key-file")), host_.options().files.open,
+                           host_.options().replica.election_timeout});
+      lookout_.emplace(process_.env.files, member_);
     }
+    lookout_->Use(*config);
     job_->Use(*std::move(config));
-    if (!thread_)
+    if (!thread_) {
       thread_.emplace(process_, monitor::kSiteJob, std::bind_front(&SiteJob::Pass, &*job_));
+      lookout_thread_.emplace(process_, "look for a takeover",
+                              std::bind_front(&Lookout::Pass, &*lookout_));
+    }
+    lookout_thread_->Restart();  // it may hang in the earlier repository
   }
 
   // Ok: `site_` is current, and first() is there.
@@ -130,6 +178,12 @@ class SiteService final : public frontend::Running {
     if (order.kind == SiteOrder::Kind::kHandOver && place_.empty()) {
       return Status(StatusCode::kFailedPrecondition,
                     "the cluster has no repository; set backup-repository first");
+    }
+    // An older member would skip the steps that it does not know.
+    if ((order.kind == SiteOrder::Kind::kHandOver || order.kind == SiteOrder::Kind::kRehearse) &&
+        first()->versions().agreed() < version::kSeventh) {
+      return Status(StatusCode::kFailedPrecondition,
+                    "some members run an older release; upgrade them first");
     }
     return Obey(site_, order, membership::DrawIdentity(host_.executor().random()));
   }
@@ -152,10 +206,32 @@ class SiteService final : public frontend::Running {
     }
   }
 
+  env::Routine<Result<TrialOutcome>> Try(Trial trial, env::Time deadline) {
+    if (first() == nullptr) co_return Status(StatusCode::kUnavailable, "this member stops");
+    env::Routine<Status> reading = TickAfter(background::ReadIndex(first()->replica(), deadline));
+    const Status fresh = co_await reading;
+    if (!fresh.ok()) co_return fresh;
+    apply::SettingsRecord settings = apply::ReadSettings(first()->store());
+    if (trial.settings.contains("backup-repository")) settings.owner = host_.identity();
+    const auto values = rules_.Change(settings.values, trial.settings);
+    if (values.ok()) settings.values = *values;
+    const Result<config::BackupConfig> config = values.ok() ? ConfigOf(settings) : values.status();
+    if (!config.ok()) co_return TrialOutcome{.refusal = config.status()};
+    TrialOutcome outcome = trials_.Poll(trial, *config, site_);
+    if (outcome.source == 0) co_return outcome;
+    const Result<apply::SiteRecord> next = Next({.wanted_source = outcome.source});
+    if (!next.ok()) co_return TrialOutcome{.refusal = next.status()};
+    if (!next->checks_locks) co_return outcome;
+    const env::Future<Status> removable;
+    objects::CheckRemovable(host_, deadline, removable.Setter());
+    outcome.refusal = co_await removable;
+    co_return outcome;
+  }
+
   SiteState State(const std::string& refusal) const {
     const SiteJob::Progress progress = Progress();
-    SiteState state{
-        refusal, site_, place_, progress.applied, NowSeconds(), progress.outcome.message(), {}};
+    const std::string failure = HasOrder(site_) ? Obstacle() : progress.outcome.message();
+    SiteState state{refusal, site_, place_, progress.applied, NowSeconds(), failure, {}};
     state.site.plan.clear();
     for (const membership::Member& member : first()->cluster().Members()) {
       if (member.is_witness) state.witness = member.name;
@@ -171,9 +247,13 @@ class SiteService final : public frontend::Running {
   std::string place_;
   bool stopped_ = false;
   SiteMember member_;
-  // These two exist once the cluster has had a repository.
+  // These exist once the cluster has had a repository.
   std::optional<SiteJob> job_;
-  std::optional<backup::MemberJob> thread_;
+  std::optional<Lookout> lookout_;
+  std::optional<backup::MemberJob> thread_, lookout_thread_;
+  uint64_t looks_ = 0;
+  env::Time watched_at_ = host_.executor().Now();
+  Trials trials_;
   background::Runner runner_;
   FenceKeeper fences_;
 };

@@ -1,8 +1,4 @@
-// SiteJob: a member's work for its cluster's role (docs/internals/standby.md). Each pass takes the next
-// step from the site's record and the repository, so any member can go on after any crash.
-//
-// Its view of the record may be old. That is safe, because each change of the record names the one
-// before it, and each mark in the repository is written once.
+// SiteJob: does the tasks that protocol/machine.h names for a member. It decides nothing itself.
 //
 // Pass blocks, and runs on one thread. The other calls are for any thread.
 #pragma once
@@ -13,14 +9,19 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "src/operations/backups/wiring/backup_flags.h"
 #include "src/operations/backups/wiring/member_job.h"
+#include "src/operations/sites/marks.h"
 #include "src/operations/sites/site_member.h"
 #include "src/operations/sites/sources.h"
 #include "src/operations/sites/stage.h"
 
 namespace cairn::standby {
+
+// How often a standby looks for the next backup of such a schedule.
+env::Duration PollIntervalFor(uint64_t every_seconds);
 
 class SiteJob {
  public:
@@ -29,10 +30,12 @@ class SiteJob {
     std::string stage;   // the StageFolder
     std::string master_key_file;
     member::FilesKind::Open open;
+    env::Duration election_timeout;
   };
   struct Progress {
     apply::SiteBackup applied;
-    Status outcome;  // of the last attempt
+    Rival rival;
+    Status outcome;  // of the last pass
   };
 
   // `files` and `member` outlive it.
@@ -43,40 +46,50 @@ class SiteJob {
   Status Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn);
 
  private:
-  Status Attempt();
-  Status Open();
+  // Returns whether a pass may now find something new to do.
+  bool TakeView(MemberView view);
+  Status RunTasks();
+  Status Perform(const Step& step);
+  Status PerformOn(Task task, const backup::Manifest& manifest);
   env::Duration Interval() const;
-  // A change that has lost to another is no failure: the next pass sees the new record.
-  Status Change(apply::SiteRecord next);
+  Status Open();
+  SiteMarks marks() const { return SiteMarks(*repository_); }
+  // Into `manifest_`.
+  Status Load(const apply::SiteBackup& backup);
 
-  // ---- The site that serves
-  Status Serve();
-  Status NoteSuccessor();
-  Status HandOver();
+  // ---- The site that serves, in hand_over.cc
+  Status CatchUp();
+  Status AwaitStandbys(const backup::Manifest& made, env::Duration took);
+  Result<apply::SiteBackup> SaveLast();
+  Result<backup::Manifest> SaveWhole();
   Status Settle();
 
-  // ---- The standby
-  Status Follow();
+  // ---- The standby, in following.cc
+  Result<Offer> Survey();
+  Status CheckLocks();
+  placement::StoreMap MapFor(const backup::Manifest& manifest) const;
+  void NoteStores(const placement::StoreMap& map);
   Status Apply(const backup::Manifest& manifest, const placement::StoreMap& map);
+  // Aborted until no client can write there.
+  Result<FilesView> ReadFencedFiles();
   // Returns the label that `files` has then.
   Result<std::string> ApplyFiles(const backup::Manifest& manifest);
-  Status Refill(const backup::Manifest* manifest);
-  Status RefillFollowed(const backup::Manifest& manifest);
+  // Returns the master key that the bytes need.
+  Result<uint64_t> Feed(const backup::Manifest& manifest);
+  Status Fetch(const backup::Manifest& manifest);
   Status CheckMasterKey();
   Status Pin(NodeId reader, const backup::Manifest& manifest);
   Status Unpin(NodeId reader, const backup::Manifest& kept);
+  void ReadApplied();
   Status NoteApplied(const backup::Manifest& manifest);
 
   // ---- Its promotion, in promotion.cc
-  Status Promote();
-  Status TakeOver();
-  Status MakeFinal(const backup::Manifest& manifest);
-  Status MakePlan(const backup::Manifest& manifest);
-  Status Prepare(const backup::Manifest& manifest);
+  Status VerifyStage(const backup::Manifest& manifest);
+  Result<apply::Rehearsal> Rehearse();
+  Result<uint64_t> TakeOver();
+  Result<std::string> MakePlan(const backup::Manifest& manifest);
+  Status Prepare(const apply::SiteBackup& backup);
   Status Switch(uint64_t identity);
-  Result<backup::Manifest> Target() const;
-  Status MarkDone();
-  bool HasQuorum(const placement::StoreMap& map) const;
 
   env::FileSystem& files_;
   SiteMember& member_;
@@ -87,17 +100,21 @@ class SiteJob {
   Progress progress_;
 
   config::BackupConfig config_;
-  std::unique_ptr<backup::Place> place_;  // a site that serves needs no key for its poll
   std::unique_ptr<backup::Repository> repository_;
   Sources sources_;
   Stage stage_;
+  backup::Manifest manifest_;
   std::map<NodeId, backup::BackupId> pinned_;  // by reader
-  std::optional<env::Time> quorum_since_;
-  env::Time next_attempt_, next_scrub_;
-  backup::BackupId refilled_without_trash_;
+  std::optional<env::Time> plan_since_;
+  env::Time next_pass_, next_scrub_;
+  // The change that follows a long task may lose to another. These spare the next pass that task.
+  uint64_t caught_up_for_ = 0, stage_verified_for_ = 0;  // an order
+  std::pair<uint64_t, apply::Rehearsal> rehearsed_;      // likewise
+  std::pair<NodeId, apply::SiteBackup> saved_last_;      // behind this fence
   // Of the present pass:
   backup::Cluster* cluster_ = nullptr;
-  SiteView view_;
+  MemberView view_;
+  Findings found_;
 };
 
 }  // namespace cairn::standby

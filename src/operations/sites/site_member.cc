@@ -4,10 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include "src/base/log.h"
 #include "src/cluster/placement/map_records.h"
 #include "src/cluster/trust/record.h"
 #include "src/objects/ledger/key_table.h"
 #include "src/objects/ledger/ledger.h"
+#include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"
 #include "src/operations/backups/wiring/await_loop.h"
 #include "src/replication/replica/conf_record.h"
@@ -19,28 +21,40 @@ constexpr env::Duration kSiteTimeout = env::seconds(7);
 // It flushes first.
 constexpr env::Duration kCheckpointTimeout = env::seconds(60);
 
-SiteView ViewOf(member::Host& host) {
+}  // namespace
+
+std::vector<NodeId> MemberView::MemberIds() const {
+  std::vector<NodeId> ids;
+  ids.reserve(members.size());
+  for (const auto& [id, name] : members) ids.push_back(id);
+  return ids;
+}
+
+MemberView ViewOf(member::Host& host) {
   member::GroupMember& first = host.group();
   const mvcc::Store& store = first.store();
-  SiteView view;
+  MemberView view;
   view.site = apply::ReadSite(store, host.identity());
   view.self = host.self();
-  view.leads = first.replica().leader() == view.self;
+  view.leader = first.replica().leader();
   view.term = first.replica().term();
   view.format = first.versions().agreed().value;
-  view.conf = first.replica().status().conf;
+  const raft::ConfState conf = first.replica().status().conf;
+  view.voters = conf.voters.size();
+  view.changes_voters = !conf.voters_outgoing.empty();
   for (const membership::Member& member : first.cluster().Members()) {
-    if (!member.is_witness && std::ranges::count(view.conf.voters, member.id) > 0)
-      view.members.push_back(member.id);
+    if (member.is_witness || std::ranges::count(conf.voters, member.id) == 0) continue;
+    view.members[member.id] = member.name.empty() ? log::Hex(member.id.value) : member.name;
+    if (!host.Reaches(member.id)) view.unreached.push_back(member.id);
   }
   view.has_files = host.stores().Find(objects::kStoreName) != nullptr;
-  if (view.site.role == apply::SiteRole::kHandingOver) {
+  if (view.site.pauses_mounts()) {
     // Host::stores() may not show the last store yet that was made before the fence.
     const placement::StoreMap map = placement::MapRecords(store).Read();
     view.groups = {kFirstGroup};
     for (const auto& [group, record] : map.all()) view.groups.push_back(group);
   }
-  if (view.site.role != apply::SiteRole::kPromoting) return view;
+  if (!view.site.is_final) return view;
   view.settings = apply::ReadSettings(store);
   store.VisitSystem("", [&](std::string_view name, std::string_view value) {
     if (name.starts_with("member/") || name.starts_with("removed/") ||
@@ -49,8 +63,6 @@ SiteView ViewOf(member::Host& host) {
   });
   return view;
 }
-
-}  // namespace
 
 template <class T>
 Result<T> SiteMember::Await(const backup::Cluster& cluster, std::function<void(Done<T>)> work) {
@@ -67,8 +79,17 @@ member::StoreHandle SiteMember::Files() {
 
 env::Time SiteMember::Deadline() const { return executor_.Now() + kSiteTimeout; }
 
-Result<SiteView> SiteMember::ReadSiteView(const backup::Cluster& cluster) {
-  return Await<SiteView>(cluster, [this](const Done<SiteView>& done) { done(ViewOf(host_)); });
+Result<MemberView> SiteMember::ReadSiteView(const backup::Cluster& cluster) {
+  return Await<MemberView>(cluster, [this](const Done<MemberView>& done) { done(ViewOf(host_)); });
+}
+
+Status SiteMember::CheckFilesRemovable(const backup::Cluster& cluster) {
+  const auto check = [this](const Done<bool>& done) {
+    objects::CheckRemovable(host_, Deadline(), [done](const Status& removable) {
+      done(removable.ok() ? Result<bool>(true) : removable);
+    });
+  };
+  return Await<bool>(cluster, check).status();
 }
 
 Result<FilesView> SiteMember::ReadFilesView(const backup::Cluster& cluster) {

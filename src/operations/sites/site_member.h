@@ -11,29 +11,27 @@
 
 #include "src/base/lifetime.h"
 #include "src/cluster/apply/settings_applier.h"
-#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/store_handle.h"
 #include "src/objects/ledger/following.h"
 #include "src/operations/backups/transfer/cluster.h"
+#include "src/operations/sites/protocol/machine.h"
 
 namespace cairn::standby {
 
-// The first group, as far as this member has applied its log. So it may be old.
-struct SiteView {
-  apply::SiteRecord site;
-  NodeId self;
-  bool leads = false;
+// With what the tasks need beside the decisions.
+struct MemberView : SiteView {
+  std::vector<NodeId> MemberIds() const;
+
   Term term;
   uint32_t format = 0;
-  raft::ConfState conf;
-  std::vector<NodeId> members;  // that vote and hold data
   bool has_files = false;
-  // These are filled in only where the role needs them.
-  std::vector<GroupId> groups;
+  // Only for a plan:
   apply::SettingsRecord settings;
   std::map<std::string, std::string> own_records;  // of members, versions and trust
 };
+// Only on the first group's loop, while that group is open.
+MemberView ViewOf(member::Host& host);
 
 // This member's copy of the store `files`.
 struct FilesView {
@@ -51,8 +49,10 @@ class SiteMember {
       : host_(host), executor_(host.executor()), restart_(std::move(restart)) {}
 
   // The calls end soon after `cluster` stops, with Cancelled.
-  Result<SiteView> ReadSiteView(const backup::Cluster& cluster);
+  Result<MemberView> ReadSiteView(const backup::Cluster& cluster);
   Result<FilesView> ReadFilesView(const backup::Cluster& cluster);
+  // FailedPrecondition: it has locked objects.
+  Status CheckFilesRemovable(const backup::Cluster& cluster);
   // Aborted: the record has changed since it was read.
   Status Change(const backup::Cluster& cluster, const apply::SiteRecord& next);
   Result<std::string> Propose(const backup::Cluster& cluster,

@@ -3,18 +3,23 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
-#include "src/cluster/apply/site.h"
 #include "src/operations/backups/repository/repository.h"
+#include "src/operations/sites/protocol/machine.h"
 
 namespace cairn::standby {
 
 apply::SiteBackup SiteBackupOf(const backup::Manifest& manifest);
 
-// The identity to follow. FailedPrecondition says why none is the obvious one.
-Result<uint64_t> ChooseSource(const backup::Repository& repository, const apply::SiteRecord& site);
+struct Source {
+  uint64_t identity = 0;
+  std::vector<uint64_t> others;  // that have backups, and have not taken over from it
+};
+// The site to follow. FailedPrecondition: there are several. NotFound: there is none.
+Result<Source> ChooseSource(const backup::Repository& repository, const apply::SiteRecord& site);
 
 class Sources {
  public:
@@ -25,11 +30,18 @@ class Sources {
   // How many sites have had the repository since this backup was made.
   uint64_t CountSince(const backup::Manifest& manifest) const;
   // The newest backup without gaps of the last site that has one.
-  Result<backup::Manifest> Newest(const backup::Repository& repository);
+  Result<backup::Manifest> Newest(const backup::Repository& repository,
+                                  const apply::SiteRecord& site);
+  // As the last call of Newest has found it.
+  const Rival& rival() const { return rival_; }
+  bool Has(uint64_t identity) const;
 
  private:
   std::vector<uint64_t> sites_;
-  std::optional<backup::Manifest> newest_;  // so that a poll without news reads no manifest
+  Rival rival_;
+  // So that a poll without news reads no manifest:
+  std::optional<backup::Manifest> newest_;
+  std::map<backup::BackupId, uint64_t> foreign_;  // later whole backups, with their identities
 };
 
 }  // namespace cairn::standby

@@ -26,11 +26,18 @@ using mvcc::Family;
 constexpr uint64_t kStageScrubStepBytes = 64 << 20;
 
 // Each store ranks the members in an order of its own.
-placement::StoreRecord Placed(const cairnpb::BackupStore& store, std::vector<NodeId> members) {
+placement::StoreRecord Placed(const cairnpb::BackupStore& store, std::vector<NodeId> members,
+                              const std::vector<NodeId>& away) {
   std::ranges::sort(members, {},
                     [&](NodeId id) { return Checksum(codec::Encode(store.group(), id)); });
-  if (store.copies() != placement::kEverywhere && store.copies() < members.size())
+  if (store.copies() != placement::kEverywhere && store.copies() < members.size()) {
+    const auto is_present = [&](NodeId id) { return std::ranges::count(away, id) == 0; };
+    const auto present =
+        std::count_if(members.begin(), members.begin() + store.copies(), is_present);
+    if (2 * static_cast<size_t>(present) <= store.copies())
+      std::stable_partition(members.begin(), members.end(), is_present);
     members.resize(store.copies());
+  }
   std::ranges::sort(members);
   return offline::RecordOfSaved(store, members);
 }
@@ -182,7 +189,7 @@ bool Label::LeadsTo(const Label& later) const {
 }
 
 placement::StoreMap MapOf(const backup::Manifest& manifest, const std::vector<NodeId>& members,
-                          bool has_files) {
+                          const std::vector<NodeId>& away, bool has_files) {
   cairnpb::BackupHead head;
   if (!head.ParseFromString(manifest.head)) head.Clear();
   uint64_t last_group = std::max(head.last_group(), kFirstGroup.value);
@@ -196,7 +203,7 @@ placement::StoreMap MapOf(const backup::Manifest& manifest, const std::vector<No
       files = store;
       continue;
     }
-    records.push_back(Placed(store, members));
+    records.push_back(Placed(store, members, away));
     if (store.kind() == placement::kShardedKind)
       records.push_back(offline::OnlyShardOf(records.back(), GroupId(++last_group)));
   }
@@ -206,7 +213,7 @@ placement::StoreMap MapOf(const backup::Manifest& manifest, const std::vector<No
     files.set_name(std::string(objects::kStoreName));
     files.set_kind(files.name());
     files.set_copies(placement::kEverywhere);
-    records.push_back(Placed(files, members));
+    records.push_back(Placed(files, members, away));
   }
   placement::StoreMap map(1, GroupId(last_group));
   for (placement::StoreRecord& record : records) map.Add(std::move(record));
@@ -278,20 +285,31 @@ void Stage::BeginScrub() {
   for (const auto& each : labels_) unscrubbed_.insert(each.first);
 }
 
-void Stage::ScrubSome() {
-  if (unscrubbed_.empty()) return;
+Status Stage::ScrubSome() {
+  if (unscrubbed_.empty()) return OkStatus();
   const std::string folder = *unscrubbed_.begin();
   const Result<bool> ended = labels_.contains(folder) ? VerifySome(folder) : Result<bool>(true);
-  if (ended.ok() && !*ended) return;
-  // A lack of descriptors or memory says nothing about the files. The next step tries again.
-  if (ended.status().code() == StatusCode::kResourceExhausted) return;
+  if (ended.ok() && !*ended) return OkStatus();
+  // Descriptors or memory are lacking. The next step tries again.
+  if (ended.status().code() == StatusCode::kResourceExhausted) return ended.status();
   unscrubbed_.erase(folder);
   verified_.clear();
-  if (ended.ok()) return;
+  if (ended.ok()) return OkStatus();
   log::Warn("a staged store is damaged, so this member reads it from the repository again",
             {{"error", ended.status()}});
   labels_.erase(folder);
   damaged_.insert(folder);
+  return OkStatus();
+}
+
+Status Stage::ScrubAll(const std::function<bool()>& stops) {
+  unscrubbed_.clear();
+  verified_.clear();
+  BeginScrub();
+  while (!unscrubbed_.empty()) {
+    if (Status s = stops() ? StageStops() : ScrubSome(); !s.ok()) return s;
+  }
+  return OkStatus();
 }
 
 Result<bool> Stage::VerifySome(const std::string& folder) {

@@ -44,8 +44,9 @@ struct Label {
 
 // The map of a cluster of these members with the backup's stores. All members get the same, and a
 // change of the members moves few stores. `files` is in it if `has_files`, whatever the backup has.
+// A store that would lack a majority without those that are `away` goes to the others.
 placement::StoreMap MapOf(const backup::Manifest& manifest, const std::vector<NodeId>& members,
-                          bool has_files);
+                          const std::vector<NodeId>& away, bool has_files);
 
 std::string StageFolder(const std::string& data_dir);
 // Where the stage has the state of a group of that map. A shard's is under its root's number.
@@ -63,8 +64,9 @@ class Stage {
 
   // No scrub of a group reads these files, so their damage would show only after a promotion. A
   // round reads all stores, some files in each step. The next Advance replaces a damaged store.
-  void BeginScrub();  // unless a round is running
-  void ScrubSome();
+  void BeginScrub();   // unless a round is running
+  Status ScrubSome();  // an error says nothing about the files
+  Status ScrubAll(const std::function<bool()>& stops);
 
  private:
   struct Work {

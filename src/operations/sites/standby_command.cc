@@ -1,6 +1,7 @@
 #include "src/operations/sites/standby_command.h"
 
 #include <charconv>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -19,11 +20,46 @@
 namespace cairn::standby {
 namespace {
 
+using apply::SitePhase;
 using apply::SiteRole;
 
-constexpr env::Duration kSitePollInterval = env::milliseconds(200);
+constexpr env::Duration kSitePollInterval = env::milliseconds(50);
 // Members restart during a promotion, and a failure may pass. The work goes on without the command.
 constexpr env::Duration kSiteFailureTimeout = env::seconds(15), kSiteSilence = env::seconds(60);
+// A script may have set the followed site's repository only a moment ago.
+constexpr env::Duration kFirstBackupTimeout = env::seconds(10);
+constexpr env::Duration kQuietStep = env::seconds(3);
+
+constexpr char kStillStandby[] =
+    ". This cluster is still a standby. If the other site has handed over, `cairn standby resume` "
+    "works there";
+
+env::Time SiteNow() { return env::posix::Loop().Now(); }
+
+void SitePause(env::Duration time) {
+  env::posix::Loop loop;
+  loop.Schedule(loop.Now() + time, [&loop] { loop.Stop(); });
+  loop.Run();
+}
+
+std::string StepOf(const apply::SiteRecord& site) {
+  switch (site.phase) {
+    case SitePhase::kCatchUp:
+      return "making a backup, and waiting for the standbys; clients still write";
+    case SitePhase::kPauseMounts:
+      return "waiting for the mounts to save their changes";
+    case SitePhase::kFetch:
+      return "fetching the bytes of objects and files";
+    case SitePhase::kVerify:
+      return "reading all stores and bytes";
+    case SitePhase::kClaim:
+      return "taking the repository over";
+    default:
+      if (site.role == SiteRole::kHandingOver) return "making the last backup";
+      if (site.is_final) return "switching the members";
+      return site.order != 0 ? "applying the backup on the members" : "waiting for the repository";
+  }
+}
 
 std::string BackupOfSite(const apply::SiteBackup& backup, int64_t now_seconds) {
   backup::Manifest manifest;
@@ -42,34 +78,44 @@ class SiteClient {
   }
 
   // Gives the order, and waits until the members have done it.
-  Result<SiteState> Await(const SiteOrder& order, bool (*is_done)(const apply::SiteRecord&)) {
+  Result<SiteState> Await(const SiteOrder& order,
+                          const std::function<bool(const apply::SiteRecord&)>& is_done) {
     Result<SiteState> state = Order(order);
     if (!state.ok()) return state;
     SiteState last = *state;
-    for (env::Time heard = Now(), well = heard; !state.ok() || !is_done(state->site); Pause()) {
+    for (env::Time heard = SiteNow(), well = heard; !state.ok() || !is_done(state->site);) {
       if (state.ok()) {
         last = *state;
-        heard = Now();
+        heard = SiteNow();
+        SayIfLong(StepOf(last.site));
       }
-      if (!state.ok() || state->failure.empty()) well = Now();
+      if (!state.ok() || state->failure.empty()) well = SiteNow();
       const bool locked_out = state.status().code() == StatusCode::kPermissionDenied ||
                               state.status().code() == StatusCode::kUnauthenticated;
-      // Behind the fence, only the switch changes the users.
-      if (locked_out && last.site.role == SiteRole::kPromoting && last.site.backup.number != 0) {
-        frontend::Say("The users are those of the backup now, so log in as its root.");
-        last.site.role = SiteRole::kActive;
-        return last;
-      }
-      if (locked_out || Now() - heard > kSiteSilence)
+      if (locked_out && HasSwitched(&last.site)) return last;
+      if (locked_out || SiteNow() - heard > kSiteSilence)
         return Status(state.status().code(), state.status().message() + "; see `cairn status`");
-      if (Now() - well > kSiteFailureTimeout) {
-        return Status(
-            StatusCode::kUnavailable,
-            monitor::Printable(state->failure) + ". The members go on trying; see `cairn status`");
-      }
+      if (SiteNow() - well > kSiteFailureTimeout) return GiveUp(*state);
+      SitePause(kSitePollInterval);
       state = Get();
     }
     return state;
+  }
+
+  // Returns the site to follow. Nothing changes.
+  Result<TrialOutcome> Try(Trial trial) {
+    const env::Time until = SiteNow() + kFirstBackupTimeout;
+    for (trial.id = backup::RandomNumber() | 1;; SitePause(kSitePollInterval)) {
+      Result<TrialOutcome> outcome = cluster_.Ask(kTryToFollowCall, trial);
+      if (!outcome.ok() || (!outcome->pending && outcome->refusal.ok())) return outcome;
+      if (outcome->pending) continue;
+      const std::string why = monitor::Printable(outcome->refusal.message());
+      if (outcome->refusal.code() != StatusCode::kNotFound || SiteNow() >= until)
+        return Status(StatusCode::kFailedPrecondition, why + ". Nothing has changed");
+      SayIfLong("waiting: " + why);
+      SitePause(10 * kSitePollInterval);
+      trial.id += 2;
+    }
   }
 
   // InvalidArgument: the members refuse them.
@@ -86,14 +132,42 @@ class SiteClient {
     return Status(StatusCode::kFailedPrecondition, monitor::Printable(state->refusal));
   }
 
-  static env::Time Now() { return env::posix::Loop().Now(); }
-  static void Pause() {
-    env::posix::Loop loop;
-    loop.Schedule(loop.Now() + kSitePollInterval, [&loop] { loop.Stop(); });
-    loop.Run();
+  // Behind the fence, only the switch changes the users.
+  static bool HasSwitched(apply::SiteRecord* site) {
+    if (site->role != SiteRole::kPromoting) return false;
+    if (!site->is_final) {
+      site->backup = site->candidate.backup;
+      site->planned = site->candidate.planned;
+    }
+    if (site->backup.number == 0) return false;
+    frontend::Say("The users are those of the backup now, so log in as its root.");
+    site->role = SiteRole::kActive;
+    return true;
+  }
+
+  // An order that stayed would take effect whenever its obstacle goes, perhaps hours later.
+  Status GiveUp(const SiteState& state) {
+    const std::string why = monitor::Printable(state.failure);
+    const Result<SiteState> after =
+        state.site.revocable ? Order({SiteOrder::Kind::kResume}) : state;
+    if (!after.ok() || after->site.number == state.site.number || after->site.cancels)
+      return {StatusCode::kUnavailable, why + ". The members go on trying; see `cairn status`"};
+    return {StatusCode::kUnavailable,
+            why + (after->site.follows()
+                       ? kStillStandby
+                       : ". The hand-over is taken back, so this cluster takes writes")};
+  }
+
+  void SayIfLong(const std::string& step) {
+    if (std::exchange(step_, step) != step) step_due_ = SiteNow() + kQuietStep;
+    if (SiteNow() < step_due_) return;
+    frontend::Say(step);
+    step_due_ = env::Time::Never();
   }
 
   frontend::RootClient& cluster_;
+  std::string step_;
+  env::Time step_due_;
 };
 
 Result<uint64_t> ReadSourceIdentity(const std::string& text) {
@@ -116,6 +190,8 @@ client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
   if (before->repository.empty() && !call.Has("repository"))
     return Invalid("give the followed site's --repository");
   if (Status s = site.Set(settings); !s.ok()) return s;
+  const Result<TrialOutcome> found = site.Try({0, settings.values, *source});
+  if (!found.ok()) return found.status();
   // After a hand-over, the other site has all of this one's data.
   if (before->site.role == SiteRole::kActive || before->site.role == SiteRole::kSuperseded) {
     const Status sure = client::ConfirmAlways(
@@ -123,7 +199,9 @@ client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
     if (!sure.ok()) return sure;
   }
   // The role comes first, or the schedule would save this cluster into the repository.
-  const SiteOrder order{.kind = SiteOrder::Kind::kFollow, .wanted_source = *source};
+  const SiteOrder order{.kind = SiteOrder::Kind::kFollow,
+                        .wanted_source = found->source,
+                        .passed_over = found->others};
   if (Status s = site.Order(order).status(); !s.ok()) return s;
   settings.dry_run = false;
   if (Status s = site.Set(settings); !s.ok()) return s;
@@ -131,6 +209,27 @@ client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
   if (!state.ok()) return state.status();
   return "This cluster is a standby of the site that saves into " +
          monitor::Printable(state->repository) + ".\n`cairn status` shows its lag.\n";
+}
+
+Status RefusalOf(const apply::SiteRecord& site, const std::string& advice) {
+  const std::string why = site.refusal.empty() ? "another order has ended it" : site.refusal;
+  return {StatusCode::kFailedPrecondition, monitor::Printable(why) + advice};
+}
+
+Status ConfirmTakeover(const frontend::Invocation& call, const SiteState& state) {
+  if (!call.On("yes") && state.site.follows()) {
+    frontend::Say(call.Has("backup") ? "All writes after that backup would be lost."
+                                     : "The other site has not handed over, so its last writes "
+                                       "would be lost.");
+    if (state.applied.number != 0)
+      frontend::Say("This cluster has " + BackupOfSite(state.applied, state.now_seconds) + ".");
+  }
+  if (state.site.follows()) {
+    frontend::Say(
+        "If the other site is only cut off, STOP IT: it takes writes until it reaches "
+        "the repository.");
+  }
+  return client::ConfirmAlways(call, "Take over from the other site?");
 }
 
 client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) {
@@ -141,30 +240,24 @@ client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) 
                   .only_planned = !call.On("yes") && !call.Has("backup")};
   Result<SiteState> state = order.only_planned ? site.Await(order, has_ended) : site.Get();
   if (!state.ok()) return state.status();
-  if (!order.only_planned || state->site.role == SiteRole::kStandby) {
-    if (!call.On("yes") && state->site.follows()) {
-      frontend::Say(order.only_planned ? "The other site has not handed over, so its last writes "
-                                         "would be lost."
-                                       : "All writes after that backup would be lost.");
-      if (state->applied.number != 0)
-        frontend::Say("This cluster has " + BackupOfSite(state->applied, state->now_seconds) + ".");
-    }
-    if (state->site.follows()) {
-      frontend::Say(
-          "If the other site is only cut off, STOP IT: it takes writes until it reaches "
-          "the repository.");
-    }
-    if (Status s = client::ConfirmAlways(call, "Take over from the other site?"); !s.ok()) return s;
+  if (!order.only_planned || (state->site.follows() && state->site.refusal.empty())) {
+    if (Status s = ConfirmTakeover(call, *state); !s.ok()) return s;
     order.only_planned = false;
     order.wanted_backup = call.Get("backup");
     state = site.Await(order, has_ended);
     if (!state.ok()) return state.status();
   }
+  if (state->site.follows()) return RefusalOf(state->site, kStillStandby);
   std::string told =
       "This cluster serves, from " + BackupOfSite(state->site.backup, state->now_seconds) + ".\n";
-  told += state->site.planned
-              ? "The other site had handed over, so no write is lost.\n"
-              : "Writes that the other site has acknowledged since then may be LOST.\n";
+  if (!state->site.planned)
+    told += "Writes that the other site has acknowledged since then may be LOST.\n";
+  if (!state->site.lacks.empty()) {
+    told += "Some objects and files are UNREADABLE: " + monitor::Printable(state->site.lacks) +
+            ".\n`cairn status` says what is still missing.\n";
+  } else if (state->site.planned) {
+    told += "The other site had handed over, so no write is lost.\n";
+  }
   if (!state->witness.empty())
     told += "Start the witness " + state->witness + " again, with an empty directory.\n";
   return told +
@@ -172,10 +265,34 @@ client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) 
          "`cairn standby follow` on the other site makes that the standby.\n";
 }
 
+client::Printed RehearseSite(SiteClient& site, const frontend::Invocation&) {
+  // A promotion would take the steps before kVerify too.
+  const env::Time began = SiteNow();
+  env::Time staged = began;
+  const auto state = site.Await({.kind = SiteOrder::Kind::kRehearse}, [&](const auto& record) {
+    if (record.rehearses && record.phase != SitePhase::kVerify) staged = SiteNow();
+    return !record.rehearses;
+  });
+  if (!state.ok()) return state.status();
+  const apply::SiteRecord& record = state->site;
+  if (record.rehearsal.switch_ms == 0) return RefusalOf(record, ". So a promotion is not proven");
+  const env::Duration time =
+      staged - began + env::milliseconds(static_cast<int64_t>(record.rehearsal.switch_ms));
+  std::string told = "A promotion would serve " +
+                     BackupOfSite(record.candidate.backup, state->now_seconds) +
+                     ".\nAll its stores are sound, and so are " +
+                     monitor::Size(record.rehearsal.bytes) + " of objects and files.\n";
+  if (!record.lacks.empty())
+    told += "Not all members are ready: " + monitor::Printable(record.lacks) + ".\n";
+  return told + "It would take about " +
+         monitor::Span(static_cast<uint64_t>(std::chrono::ceil<env::seconds>(time).count())) +
+         ". This cluster is still a standby.\n";
+}
+
 client::Printed HandOverSite(SiteClient& site, const frontend::Invocation& call) {
   if (Status s = client::ConfirmAlways(call, "Stop all writes of this cluster?"); !s.ok()) return s;
   const auto state = site.Await({.kind = SiteOrder::Kind::kHandOver}, [](const auto& record) {
-    return record.role != SiteRole::kHandingOver;
+    return record.role != SiteRole::kHandingOver && record.order == 0;
   });
   if (!state.ok()) return state.status();
   if (state->site.role != SiteRole::kHandedOver)
@@ -190,7 +307,12 @@ client::Printed ResumeSite(SiteClient& site, const frontend::Invocation&) {
   const auto state = site.Await({.kind = SiteOrder::Kind::kResume},
                                 [](const auto& record) { return !record.cancels; });
   if (!state.ok()) return state.status();
-  if (state->site.role == SiteRole::kActive) return std::string("This cluster takes writes.\n");
+  if (state->site.follows()) return std::string("This cluster is still a standby.\n");
+  if (state->site.role == SiteRole::kActive) {
+    if (state->repository.empty()) return std::string("This cluster takes writes.\n");
+    return "This cluster takes writes.\nIts backups go to " +
+           monitor::Printable(state->repository) + ".\n";
+  }
   return Status(StatusCode::kFailedPrecondition,
                 "a standby has taken the hand-over; follow it with `cairn standby follow`");
 }
@@ -213,14 +335,17 @@ frontend::Command StandbyCommand() {
       R"(A standby applies each backup of another site as it arrives in their repository, and takes no
 writes. `cairn status` shows its lag. For a planned switch, which loses nothing, run `hand-over` on
 the site that serves, and then `promote` on the standby. After a disaster, run only `promote`.
+`rehearse` proves that a promotion would work, while the other site goes on serving.
 
 The members do the work, so they go on if the command is interrupted. With authentication on, this
 needs the role root. See docs/operating/standby.md.)",
       {{"follow", "", "make this cluster a standby; its own data is given up",
         RunSiteVerb<FollowSite>},
+       {"rehearse", "", "prove that a promotion would serve all data, and change nothing",
+        RunSiteVerb<RehearseSite>},
        {"promote", "", "take the repository over, and serve its data", RunSiteVerb<PromoteSite>},
        {"hand-over", "", "stop all writes, and make a last backup", RunSiteVerb<HandOverSite>},
-       {"resume", "", "take back a hand-over, or a `follow` that has found no site",
+       {"resume", "", "take back a hand-over, a rehearsal, or a promotion before its takeover",
         RunSiteVerb<ResumeSite>}},
       {{"follow",
         {{"repository", "PLACE", "the followed site's folder, or https://HOST/BUCKET/PREFIX"},

@@ -1,8 +1,8 @@
-#include "src/operations/sites/calls.h"
+#include "src/operations/sites/protocol/orders.h"
 
 #include <gtest/gtest.h>
 
-namespace cairn::standby::calls_test {
+namespace cairn::standby::orders_test {
 
 using apply::SiteRecord;
 using apply::SiteRole;
@@ -31,7 +31,10 @@ TEST(SiteOrders, AFollowCanBeTakenBackOnlyWhileItsDataIsWhole) {
 }
 
 TEST(SiteOrders, ASiteThatMayHaveASuccessorNeverResumesByItself) {
-  SiteRecord site = After({.owner = 2}, {Kind::kHandOver});
+  const SiteRecord preparing = After({.owner = 2}, {Kind::kHandOver});
+  EXPECT_EQ(preparing.fence, NodeId()) << "it still takes writes";
+  EXPECT_EQ(After(preparing, {Kind::kResume}).order, 0u);
+  SiteRecord site = preparing.Become(SiteRole::kHandingOver);
   site.role = SiteRole::kHandedOver;
   EXPECT_EQ(After(site, {Kind::kResume}).fence, site.fence) << "the repository decides first";
   EXPECT_TRUE(Refuses(After(site, {Kind::kFollow}), {Kind::kResume}));
@@ -40,19 +43,39 @@ TEST(SiteOrders, ASiteThatMayHaveASuccessorNeverResumesByItself) {
   EXPECT_TRUE(Refuses(site, {Kind::kResume}));
 }
 
-TEST(SiteOrders, APromotionKeepsItsIdentityAndMayChangeItsBackupUntilThatIsFinal) {
+TEST(SiteOrders, APromotionMayChangeOrEndUntilItClaimsTheRepository) {
   SiteRecord site = After(Following(), {.kind = Kind::kPromote, .only_planned = true});
   site = After(site, {Kind::kPromote});
   EXPECT_FALSE(After(site, {.kind = Kind::kPromote, .only_planned = true}).only_planned);
-  site.backup.number = 9;
+  site.candidate.backup.number = 9;
   site.done = {1};
   site = *Obey(site, {.kind = Kind::kPromote, .wanted_backup = "7"}, 46);
   EXPECT_EQ(site.successor, 44u);
-  EXPECT_EQ(site.backup.number, 0u);
+  EXPECT_EQ(site.candidate.backup.number, 0u);
   EXPECT_TRUE(site.done.empty());
-  site.is_final = true;
+  EXPECT_EQ(Obey(site, {Kind::kResume}, 46)->role, SiteRole::kStandby);
+  site.phase = apply::SitePhase::kClaim;
+  site.revocable = false;
   EXPECT_TRUE(Refuses(site, {.kind = Kind::kPromote, .wanted_backup = "6"}));
   EXPECT_TRUE(Refuses(site, {Kind::kFollow}));
+  EXPECT_TRUE(Refuses(site, {Kind::kResume}));
 }
 
-}  // namespace cairn::standby::calls_test
+TEST(SiteOrders, APromotionEndsARehearsal) {
+  const SiteRecord rehearsing = After(Following(), {Kind::kRehearse});
+  EXPECT_EQ(rehearsing.role, SiteRole::kStandby);
+  const SiteRecord promoting = After(rehearsing, {Kind::kPromote});
+  EXPECT_FALSE(promoting.rehearses);
+  EXPECT_NE(promoting.order, rehearsing.order);
+  EXPECT_TRUE(Refuses(promoting, {Kind::kRehearse}));
+}
+
+TEST(SiteOrders, OnlyASuccessorIsFollowedWithoutALookAtLockedObjects) {
+  EXPECT_TRUE(After({.owner = 2}, {Kind::kFollow, 8}).checks_locks);
+  EXPECT_TRUE(Refuses({.owner = 2}, {Kind::kFollow, 2}));
+  const SiteRecord superseded = SiteRecord{.owner = 2}.Become(SiteRole::kSuperseded);
+  EXPECT_FALSE(After(superseded, {Kind::kFollow}).checks_locks);
+  EXPECT_TRUE(After(superseded, {Kind::kFollow, 8}).checks_locks);
+}
+
+}  // namespace cairn::standby::orders_test
