@@ -196,6 +196,22 @@ class Chart(unittest.TestCase):
         listed = run_cairn("user", "ls", f"--endpoints={self.endpoint}", environment={"ETCDCTL_USER": "root:hush-root"})
         self.assertIn("readers", listed.stdout, listed.stderr)
 
+    def test_a_pod_that_takes_no_writes_is_ready_and_applies_its_file_later(self):
+        def must(*words):
+            done = run_cairn(*words, f"--endpoints={self.endpoint}", environment={"ETCDCTL_USER": "root:hush-root"})
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
+        pod = self.folder / "first"
+        self.member(pod)
+        self.apply(pod)
+        must("settings", "set", f"backup-repository={self.folder}/backups")
+        must("standby", "hand-over", "--yes")
+        (pod / "applied").unlink()
+        (self.folder / "apply.yml").write_text("roles: [readers]")
+        self.apply(pod, APPLY_FILE=str(self.folder / "apply.yml"))
+        must("standby", "resume")
+        wait_for(lambda: "readers" in must("user", "ls"), "the file is applied")
+
 
 class Standalone(unittest.TestCase):
     def setUp(self):
