@@ -39,7 +39,7 @@ Searching for faults (most take --help):
   fuzz [NAME]        give random bytes to our parsers, ten minutes each or --seconds N
   races [REGEX]      the integration tests, or those that match, on members with several loops and ThreadSanitizer
   mutations [NAME]   switch known bugs on, one after another, and count the seeds until the simulator finds each
-  model              search small worlds of the core, an extent and a sharded store
+  model              search small worlds of the core, an extent, sites and a sharded store
   soak               compare the store's real files with a model: --seconds N (default 60), --seed S
   endurance [RUN]    long runs that each strain one service
   witness            1,000 faults in real clusters of two machines and a witness

@@ -1,5 +1,5 @@
-// cairn-model: an exhaustive search of small worlds of the core and of an extent, and random
-// walks through a sharded store. See `./x model --help`.
+// cairn-model: an exhaustive search of small worlds of the core, of an extent and of sites, and
+// random walks through a sharded store. See `./x model --help`.
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -9,7 +9,9 @@
 #include "src/base/mutation_list.h"
 #include "tests/model/explorer.h"
 #include "tests/model/extent_model.h"
+#include "tests/model/race_model.h"
 #include "tests/model/sharding_model.h"
+#include "tests/model/sites_model.h"
 
 namespace {
 
@@ -17,7 +19,7 @@ constexpr char kUsage[] =
     "cairn-model [--scale N] [--max-states N] [--only NAME] [--mutation NAME]\n"
     "  --scale N       how much may happen in a world: 0 (seconds) and up (1)\n"
     "  --max-states N  at most so many states of each (20000000: about 200 bytes each)\n"
-    "  --only NAME     of the scenarios only this one\n"
+    "  --only NAME     of the scenarios only this one, or all of the sites with \"sites\"\n"
     "  --mutation NAME with this bug switched on; in a build with mutations\n";
 
 struct Arguments {
@@ -55,20 +57,37 @@ bool SwitchOn([[maybe_unused]] const std::string& name) {
   return false;
 }
 
+bool Print(const std::string& name, const cairn::model::Searched& e) {
+  if (!e.fault.empty()) {
+    std::fprintf(stderr, "model '%s': %s\n", name.c_str(), e.fault.c_str());
+    return false;
+  }
+  std::printf("%-28s %10llu states %11llu steps%s\n", name.c_str(),
+              static_cast<unsigned long long>(e.states), static_cast<unsigned long long>(e.steps),
+              e.complete ? "" : ", not all: more states than --max-states");
+  std::fflush(stdout);
+  return true;
+}
+
 bool SearchExtents(const Arguments& a) {
   for (const auto& world : cairn::objects::model::ExtentWorlds(a.scale)) {
     if (!a.only.empty() && world.name != a.only) continue;
     const auto e = cairn::objects::model::Search(world, a.max_states);
-    if (!e.loss.empty()) {
-      std::fprintf(stderr, "model '%s': %s\n", world.name.c_str(), e.loss.c_str());
-      return false;
-    }
-    std::printf("%-28s %10llu states %11llu steps%s\n", world.name.c_str(),
-                static_cast<unsigned long long>(e.states), static_cast<unsigned long long>(e.steps),
-                e.complete ? "" : ", not all: more states than --max-states");
-    std::fflush(stdout);
+    if (!Print(world.name, {e.states, e.steps, e.complete, e.loss})) return false;
   }
   return true;
+}
+
+bool SearchSites(const Arguments& a) {
+  namespace model = cairn::standby::model;
+  const auto wanted = [&](const std::string& name) {
+    return a.only.empty() || a.only == name || a.only == "sites";
+  };
+  for (const auto& world : model::SitesWorlds(a.scale)) {
+    if (wanted(world.name) && !Print(world.name, Search(world, a.max_states))) return false;
+  }
+  const model::RaceWorld race{{1, 2, 3}, static_cast<uint64_t>(4 + a.scale)};
+  return !wanted("sites: race") || Print("sites: race", Search(race, a.max_states));
 }
 
 bool WalkShards(const Arguments& a) {
@@ -101,5 +120,5 @@ int main(int argc, char** argv) {
         e.deepest, e.most_committed, e.complete ? "" : ", not all: more states than --max-states");
     std::fflush(stdout);
   }
-  return SearchExtents(a) && WalkShards(a) ? 0 : 1;
+  return SearchExtents(a) && SearchSites(a) && WalkShards(a) ? 0 : 1;
 }

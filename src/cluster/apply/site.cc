@@ -33,6 +33,9 @@ Result<SiteRecord> SiteRecord::Recovered(uint64_t identity) const {
                       which + " with `cairn restore`");
   }
   next.fence = fence;
+  // A standby needs them too, because it may still resume.
+  if (owner != 0 && owner != identity) next.formers.push_back(owner);
+  if (next.formers.size() > kMostFormers) next.formers.erase(next.formers.begin());
   if (follows()) {
     next.role = SiteRole::kStandby;
     next.wanted_source = wanted_source;
@@ -43,8 +46,6 @@ Result<SiteRecord> SiteRecord::Recovered(uint64_t identity) const {
     next.known_as = known_as;
     return next;
   }
-  if (owner != 0 && owner != identity) next.formers.push_back(owner);
-  if (next.formers.size() > kMostFormers) next.formers.erase(next.formers.begin());
   next.backup = backup;
   if (role == SiteRole::kActive) {
     next.settles = settles;

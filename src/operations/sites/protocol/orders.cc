@@ -44,16 +44,20 @@ Result<SiteRecord> FollowAnother(const SiteRecord& site, const SiteOrder& order)
 
 Result<SiteRecord> ObeyFollow(const SiteRecord& site, const SiteOrder& order) {
   if (site.role == SiteRole::kPromoting) return IsBeingPromoted();
+  // Its own identity stands for its successor, but only if the marks of its fence have that name.
+  const bool leads_on = site.follows()
+                            ? site.known_as == site.owner
+                            : site.role != SiteRole::kActive && site.name() == site.owner;
+  if (order.wanted_source == site.owner && !leads_on)
+    return Cannot("a cluster cannot follow itself");
   if (site.role == SiteRole::kStandby) return FollowAnother(site, order);
   if (site.role == SiteRole::kHandingOver || site.order != 0 || site.cancels)
     return Cannot("its hand-over has not ended; wait, or run `cairn standby resume`");
-  const bool serves = site.role == SiteRole::kActive;
-  if (serves && order.wanted_source == site.owner) return Cannot("a cluster cannot follow itself");
   SiteRecord next = site.Become(SiteRole::kStandby);
   next.wanted_source = order.wanted_source;
   next.passed_over = order.passed_over;
   next.checks_locks = true;
-  if (serves) return next;
+  if (site.role == SiteRole::kActive) return next;
   // Whoever has taken over from this site is the one to follow. It must not simply resume.
   next.replaces_data = true;
   next.known_as = site.name();

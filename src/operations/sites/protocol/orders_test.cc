@@ -76,6 +76,7 @@ TEST(SiteOrders, OnlyASuccessorIsFollowedWithoutALookAtLockedObjects) {
   const SiteRecord superseded = SiteRecord{.owner = 2}.Become(SiteRole::kSuperseded);
   EXPECT_FALSE(After(superseded, {Kind::kFollow}).checks_locks);
   EXPECT_TRUE(After(superseded, {Kind::kFollow, 8}).checks_locks);
+  EXPECT_TRUE(Refuses(*superseded.Recovered(4), {Kind::kFollow, 4})) << "that has no successor";
 }
 
 }  // namespace cairn::standby::orders_test
