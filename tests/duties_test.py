@@ -13,7 +13,8 @@ from sources import ROOT, check_all, is_test
 KEEPS = {
     "src/cluster/leader/auto_compactor.h job_": "store_room",
     "src/operations/backups/wiring/scheduling.cc job_": "backup",
-    "src/operations/sites/service.cc thread_": "standby only_site",
+    "src/operations/sites/service.cc thread_": "standby",
+    "src/operations/sites/service.cc lookout_thread_": "only_site",
     "src/operations/trust/keeper.h files_ record_ peers_": "certificates user_certificates",
     "src/services/s3/wiring/bucket_room.h job_": "bucket_room",
     "src/services/volumes/api/duties.h trim_": "store_room",

@@ -20,7 +20,7 @@ bool Follows(const Site& site) {
 }
 
 std::string WaitsFor(const std::string& what) {
-  return what.empty() ? "" : "; it waits for " + what;
+  return what.empty() ? "" : "; held up: " + what;
 }
 
 // Extents arrive before their bytes. A refill that fails is a failure of the job.

@@ -162,10 +162,10 @@ TEST_F(VerdictsTest, AStandbyNamesARivalOnlyOnceItFallsBehind) {
   cairnpb::Site& quick = Standby("m1", 0);
   quick.set_rival("ab12");
   quick.set_rival_backup(7);
-  quick.set_waits_for("m2");
+  quick.set_waits_for("m2 is away");
   Standby("m2", 30);
   EXPECT_EQ(Codes(), "");
-  EXPECT_THAT(SiteLine(report_), testing::EndsWith("; it waits for m2"));
+  EXPECT_THAT(SiteLine(report_), testing::EndsWith("; held up: m2 is away"));
   Standby("m2", 100);
   EXPECT_EQ(Codes(), "standby_rival!");
   EXPECT_EQ(risks_[0].finding.command, "cairn standby follow --from=ab12");
@@ -177,9 +177,9 @@ TEST_F(VerdictsTest, AStandbyNamesARivalOnlyOnceItFallsBehind) {
 
 TEST_F(VerdictsTest, AHandOverThatIsBeingPrepared) {
   vitals_["m1"].set_prepares_hand_over("");
-  vitals_["m2"].set_prepares_hand_over("a standby");
+  vitals_["m2"].set_prepares_hand_over("a standby lags");
   EXPECT_EQ(Codes(), "site_hands_over!");
-  EXPECT_THAT(What(), HasSubstr("still takes writes; it waits for a standby."));
+  EXPECT_THAT(What(), HasSubstr("still takes writes; held up: a standby lags."));
 }
 
 TEST_F(VerdictsTest, AFileSystemIsNotJudgedByItsMetadata) {

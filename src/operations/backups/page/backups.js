@@ -21,7 +21,7 @@ async function repository() {
 function siteFact({ role, backup, lag_seconds, waits_for }) {
   const lag = lag_seconds == null ? "" : `, ${span(lag_seconds)} behind`;
   return fact("Site", word(role) + lag,
-    [backup > 0 && `at the backup ${backup}`, waits_for && `waits for ${waits_for}`].filter(Boolean).join("; "));
+    [backup > 0 && `at the backup ${backup}`, waits_for && `held up: ${waits_for}`].filter(Boolean).join("; "));
 }
 
 export function open({ root }) {
