@@ -1,5 +1,5 @@
 // The last step of a promotion: a stopped member exchanges its stores and its log for the staged
-// stores (docs/internals/standby.md#the-switch).
+// stores (docs/internals/standby.md#a-promotion).
 //
 // The result is what a restore gives, but the cluster keeps its id, members, certificates, tokens and
 // disks. A new identity keeps members that have switched apart from those that have not.
