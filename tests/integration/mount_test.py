@@ -28,6 +28,7 @@ from certificates import Authority
 from cluster import BINARY, PATIENCE_S, ROOT, free_ports, run_cairn, wait_for
 from mounts import MountCluster, is_mounted, shell
 from secure import switch_users_on
+from standbys import must, use_repository
 
 needs.program("acl", "setfacl")
 needs.program("fuse3", "fusermount3")
@@ -656,6 +657,23 @@ class Faults(Case):
             with contextlib.suppress(OSError):
                 file.close()
         self.assertEqual([(mount / "f").read_text() for mount in (self.a, b)], ["new", "new"])
+
+    def test_a_hand_over_cuts_no_change_off_and_programs_go_on_after_resume(self):
+        use_repository(self.cluster, [f"--repository={self.cluster.folder}/backups"])
+        scratch = self.cluster.mount("home", 0, "--sync-close=false")
+        loop = "import sys\nfor n in range(10**9): open(f'{sys.argv[1]}/{n % 100}', 'w').close()"
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", loop, scratch.path]))
+        self.addCleanup(writer.kill)
+        wait_for((self.a / "99").exists, "the program writes")
+        must(self.cluster, "standby", "hand-over", "--yes")
+        must(self.cluster, "standby", "resume")
+        (self.a / "99").unlink()
+        wait_for((self.a / "99").exists, "the program goes on")
+        must(self.cluster, "standby", "hand-over", "--yes")
+        writer.kill()
+        self.assertEqual(writer.wait(PATIENCE_S), -signal.SIGKILL)
+        scratch.process.terminate()
+        self.assertEqual(scratch.process.wait(PATIENCE_S), 0, "a change is unsaved")
 
 
 @needs_mounts
