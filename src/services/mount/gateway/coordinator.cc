@@ -7,6 +7,7 @@
 #include "src/base/audit.h"
 #include "src/base/log.h"
 #include "src/base/quoted.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/file_rights.h"
 #include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
@@ -29,13 +30,6 @@ wire::Farewell::Cause CauseOf(const Status& refusal) {
   if (refusal.code() == StatusCode::kNotFound) return kNotFound;
   if (refusal.code() == StatusCode::kPermissionDenied) return kDenied;
   return refusal.code() == StatusCode::kAborted ? kSessionEnded : kElsewhere;
-}
-
-// A hand-over that is still going on may well be taken back, so mounts wait for its end.
-bool HasLeftService(const alarm::Alarms& alarms) {
-  return std::ranges::any_of(alarms.Get(alarm::Type::kFenced), [](const alarm::Alarm& fence) {
-    return apply::SiteRecord::RoleOf(fence.member) != apply::SiteRole::kHandingOver;
-  });
 }
 
 }  // namespace
@@ -208,6 +202,12 @@ void Coordinator::PassOn(LinkId id) {
   if (hello.identity.group != 0 && hello.identity.group != record->group.value) {
     return Refuse(id, kNotFound, "the file system was removed and made anew; mount it again");
   }
+  // A hand-over that is still going on may well be taken back, so mounts wait for its end.
+  member::StoreCopy& first = parts_.host.group();
+  const apply::SiteRole role = apply::ReadSite(first.store(), parts_.host.identity()).role;
+  if (hello.identity.group != 0 && first.alarms().IsRaised(alarm::Type::kFenced) &&
+      role != apply::SiteRole::kActive && role != apply::SiteRole::kHandingOver)
+    return Refuse(id, kFenced, apply::FencedError(first.alarms()).message());
   Coordinator& next = parts_.all[parts_.host.LaneOf(record->group)];
   env::Dispatch(executor_, next.executor_,
                 [&next, id, group = record->group, passed = visitors_.extract(found)]() mutable {
@@ -261,15 +261,9 @@ void Coordinator::Attach(LinkId id, GroupId group) {
 void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
   const auto found = visitors_.find(id);
   if (found == visitors_.end()) return;
+  if (!reply.ok()) return Refuse(id, CauseOf(reply.status()), reply.status().message());
   Visitor& visitor = found->second;
   Served& served = served_.at(visitor.group);
-  if (!reply.ok()) {
-    const bool returns = visitor.hello.identity != wire::Identity();
-    const bool fenced = returns && reply.status().code() == StatusCode::kFailedPrecondition &&
-                        HasLeftService(served.group.alarms());
-    return Refuse(id, fenced ? wire::Farewell::Cause::kFenced : CauseOf(reply.status()),
-                  reply.status().message());
-  }
   const SessionId session(WireReader(*reply).Varint());
   const Session& record = served.machine.sessions().at(session);
   const Head& head = served.machine.head();
