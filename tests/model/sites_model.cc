@@ -27,6 +27,7 @@ uint64_t HashOf(SiteRecord record) {
   record.number = 0;
   record.order = std::min<uint64_t>(record.order, 1);
   std::ranges::sort(record.done);
+  for (auto& [id, obstacle] : record.obstacles) obstacle.repeats = 0;
   return absl::HashOf(codec::Encode(record));
 }
 
@@ -548,9 +549,10 @@ class Rules {
     for (const Site& each : state_.sites) {
       const SiteRecord& record = each.site();
       writers += each.takes_writes() ? 1 : 0;
-      const bool waits = record.order != 0 || record.cancels || record.role == SiteRole::kPromoting;
+      const bool waits = record.has_order();
       if (waits && record.obstacles.empty()) return "an order waits for ever, and names no cause";
-      if (waits && !record.revocable) return "an order waits for ever, and cannot be taken back";
+      if (waits && !record.revocable && record.source != 0)
+        return "an order waits for ever, and cannot be taken back";
       has_way_on |= record.follows() || Obey(record, {SiteOrder::Kind::kResume}, 0).ok();
     }
     if (writers > 1) return BrokenBy(Writer{.overlap = env::Duration::max()});

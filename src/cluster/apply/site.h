@@ -75,8 +75,9 @@ struct Obstacle {
   // The member cannot open the repository, or keep its stage. So another does the leader's part.
   bool unfit = false;
   std::string text = {};
+  uint64_t repeats = 0;  // only the actor counts them; it may be trying again with success
 };
-void Fields(auto& io, Is<Obstacle> auto& v) { io(v.unfit, v.text); }
+void Fields(auto& io, Is<Obstacle> auto& v) { io(v.unfit, v.text, v.repeats); }
 
 struct Rehearsal {
   friend bool operator==(const Rehearsal&, const Rehearsal&) = default;
@@ -91,6 +92,10 @@ struct SiteRecord {
   friend bool operator==(const SiteRecord&, const SiteRecord&) = default;
 
   bool follows() const { return role == SiteRole::kStandby || role == SiteRole::kPromoting; }
+  // An operator may be waiting for it.
+  bool has_order() const {
+    return order != 0 || cancels || role == SiteRole::kPromoting || (follows() && source == 0);
+  }
   bool pauses_mounts() const {
     return phase == SitePhase::kPauseMounts || role == SiteRole::kHandingOver;
   }
@@ -138,6 +143,7 @@ struct SiteRecord {
   bool revocable = false;  // no other site can know of it yet, so `resume` needs no repository
   bool rehearses = false;
   Candidate candidate = {};
+  bool chose_again = false;       // because the followed site had made newer backups
   std::vector<NodeId> away = {};  // members that get no store which the others can hold
   uint64_t master_key = 0;        // that the candidate's bytes need
   std::string lacks = {};         // a forced promotion goes on without this
@@ -158,9 +164,9 @@ void Fields(auto& io, Is<SiteRecord> auto& v) {
      v.cancels, codec::Fixed(v.wanted_source), codec::Fixed(v.source), v.replaces_data,
      v.only_planned, v.wanted_backup, v.planned, v.takeovers, v.is_final, v.plan,
      codec::Fixed(v.settles));
-  io.Tail(true, v.order, v.phase, v.revocable, v.rehearses, v.candidate, v.away, v.master_key,
-          v.lacks, v.refusal, v.rehearsal, v.obstacles, v.checks_locks, v.passed_over, v.formers,
-          v.known_as);
+  io.Tail(true, v.order, v.phase, v.revocable, v.rehearses, v.candidate, v.chose_again, v.away,
+          v.master_key, v.lacks, v.refusal, v.rehearsal, v.obstacles, v.checks_locks, v.passed_over,
+          v.formers, v.known_as);
   io.Check(v.role <= SiteRole::kSuperseded && v.phase <= SitePhase::kClaim);
   io.SkipRest();
 }

@@ -13,14 +13,14 @@
 namespace cairn::standby {
 
 struct SiteState {
-  std::string refusal;     // not empty: the order has changed nothing, for this reason
-  apply::SiteRecord site;  // without its plan
+  std::string refusal = {};     // not empty: the order has changed nothing, for this reason
+  apply::SiteRecord site = {};  // without its plan
   // The rest is as the answering member sees it.
-  std::string repository;
-  apply::SiteBackup applied;
+  std::string repository = {};
+  apply::SiteBackup applied = {};
   int64_t now_seconds = 0;
-  std::string failure;  // why the present order does not get on, or else of its last pass
-  std::string witness;  // a name
+  std::string failure = {};  // why the present order does not get on, or else of its last pass
+  std::string witness = {};  // a name
 };
 void Fields(auto& io, Is<SiteState> auto& v) {
   io(v.refusal, v.repository, v.applied, v.now_seconds, v.failure, v.witness, v.site);
@@ -58,6 +58,9 @@ inline constexpr frontend::Call<Trial, TrialOutcome> kTryToFollowCall{
     "/cairnpb.Site/Try", frontend::Permission::kRoot, frontend::OnlyReads};
 // It may be repeated. The members then do the work, whatever the caller does.
 inline constexpr frontend::Call<SiteOrder, SiteState> kOrderSiteCall{
+    "/cairnpb.Site/Obey", frontend::Permission::kRoot, DescribeSiteOrder};
+// It is always refused. The command of 0.5.0 would report a promotion that has given up as a success.
+inline constexpr frontend::Call<SiteOrder, SiteState> kOldOrderSiteCall{
     "/cairnpb.Site/Order", frontend::Permission::kRoot, DescribeSiteOrder};
 
 }  // namespace cairn::standby

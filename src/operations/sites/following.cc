@@ -23,7 +23,6 @@ std::string AppliedFile(const std::string& stage) { return stage + "/applied"; }
 Result<Offer> SiteJob::Survey() {
   const apply::SiteRecord& site = view_.site;
   if (Status s = sources_.Refresh(*repository_, site); !s.ok()) return s;
-  // A hand-over that comes after this look is still newer than the candidate.
   const bool ordered = site.role == apply::SiteRole::kPromoting || site.rehearses;
   const Result<std::optional<HandOver>> open =
       ordered ? marks().OpenHandOver(sources_.last()) : std::optional<HandOver>();
@@ -129,8 +128,8 @@ Status SiteJob::Fetch(const backup::Manifest& manifest) {
   const Status fetched =
       files->lacking == 0 ? OkStatus() : FetchBytes(*cluster_, *repository_, manifest);
   if (!fetched.ok() && fetched.code() != StatusCode::kDataLoss) return fetched;
-  const Status unpinned = Unpin(kNobody, manifest);
-  return fetched.ok() ? unpinned : fetched;
+  (void)Unpin(kNobody, manifest);  // the next pass tries again
+  return fetched;
 }
 
 // The bytes stay encrypted, so only a client of the promoted site would miss the key.

@@ -15,7 +15,9 @@ constexpr env::Duration kShortestBetweenLooks = env::seconds(1);
 }  // namespace
 
 void Lookout::Use(const config::BackupConfig& config) {
-  *wanted_.Lock() = std::make_shared<const config::BackupConfig>(config);
+  const auto own = std::make_shared<config::BackupConfig>(config);
+  own->access.outage = kShortOutage;
+  *wanted_.Lock() = own;
 }
 
 Status Lookout::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {

@@ -25,6 +25,9 @@ struct HandOver {
 };
 void Fields(auto& io, Is<HandOver> auto& v) { io(v.fence, v.backup); }
 
+// For backup::Access::outage, where a command or a stopped site waits for the outcome.
+inline constexpr env::Duration kShortOutage = env::seconds(5);
+
 Result<std::unique_ptr<backup::Repository>> OpenRepository(env::FileSystem& files,
                                                            const config::BackupConfig& config,
                                                            std::function<bool()> gives_up);

@@ -27,10 +27,6 @@ constexpr env::Duration kIdleSiteTick = env::seconds(1), kFencedSiteTick = env::
 // A switch has a dozen steps, and clients wait for each.
 constexpr env::Duration kSwitchTick = env::milliseconds(20);
 
-bool HasOrder(const apply::SiteRecord& site) {
-  return site.order != 0 || site.cancels || site.role == apply::SiteRole::kPromoting;
-}
-
 class SiteService final : public frontend::Running {
  public:
   explicit SiteService(const SiteParts& parts)
@@ -45,6 +41,10 @@ class SiteService final : public frontend::Running {
                        [this](const auto& call) { return Do(std::nullopt, call.deadline); });
     process_.calls.Add(kOrderSiteCall,
                        [this](const auto& call) { return Do(call.request, call.deadline); });
+    process_.calls.Add(kOldOrderSiteCall, [](const auto&) {
+      return Result<SiteState>(SiteState{
+          .refusal = "this command is older than the cluster; use the cluster's own `cairn`"});
+    });
     process_.calls.Add(kTryToFollowCall,
                        [this](const auto& call) { return Try(call.request, call.deadline); });
     Tick();
@@ -101,7 +101,7 @@ class SiteService final : public frontend::Running {
   SiteJob::Progress Progress() const { return job_ ? job_->progress() : SiteJob::Progress(); }
 
   std::string Obstacle() const {
-    return first() != nullptr && HasOrder(site_) ? ObstacleOf(ViewOf(host_)) : "";
+    return first() != nullptr && site_.has_order() ? ObstacleOf(ViewOf(host_)) : "";
   }
 
   void Tick() {
@@ -112,7 +112,7 @@ class SiteService final : public frontend::Running {
     if (site_.role != before.role || site_.source != before.source || site_.plan != before.plan)
       first()->store().Flush();
     if (site_.number != before.number) {
-      runner_.SetTick(HasOrder(site_)                          ? kSwitchTick
+      runner_.SetTick(site_.has_order()                        ? kSwitchTick
                       : site_.role == apply::SiteRole::kActive ? kIdleSiteTick
                                                                : kFencedSiteTick);
     }
@@ -123,7 +123,7 @@ class SiteService final : public frontend::Running {
     if (!thread_) return;
     // The backup or the reading of an order that has ended could go on for hours.
     if (before.order != 0 && site_.order != before.order) thread_->Restart();
-    if (HasOrder(site_) || site_.number != before.number) thread_->Wake();
+    if (site_.has_order() || site_.number != before.number) thread_->Wake();
   }
 
   Result<config::BackupConfig> ConfigOf(const apply::SettingsRecord& settings) const {
@@ -174,6 +174,17 @@ class SiteService final : public frontend::Running {
     co_return outcome;
   }
 
+  // One that runs. Empty: there is none.
+  std::string OldMember() const {
+    if (first()->versions().agreed() >= version::kSeventh) return "";
+    for (const auto& [id, name] : ViewOf(host_).members) {
+      const std::optional<version::Range> speaks = first()->versions().Of(id);
+      if (id != host_.self() && host_.Reaches(id) && speaks && speaks->highest < version::kSeventh)
+        return name;
+    }
+    return "";
+  }
+
   Result<apply::SiteRecord> Next(const SiteOrder& order) const {
     if (order.kind == SiteOrder::Kind::kHandOver && place_.empty()) {
       return Status(StatusCode::kFailedPrecondition,
@@ -184,6 +195,11 @@ class SiteService final : public frontend::Running {
         first()->versions().agreed() < version::kSeventh) {
       return Status(StatusCode::kFailedPrecondition,
                     "some members run an older release; upgrade them first");
+    }
+    if (const std::string old = order.kind == SiteOrder::Kind::kPromote ? OldMember() : "";
+        !old.empty()) {
+      return Status(StatusCode::kFailedPrecondition,
+                    "the member " + old + " runs an older release; upgrade or stop it first");
     }
     return Obey(site_, order, membership::DrawIdentity(host_.executor().random()));
   }
@@ -230,7 +246,7 @@ class SiteService final : public frontend::Running {
 
   SiteState State(const std::string& refusal) const {
     const SiteJob::Progress progress = Progress();
-    const std::string failure = HasOrder(site_) ? Obstacle() : progress.outcome.message();
+    const std::string failure = site_.has_order() ? Obstacle() : progress.outcome.message();
     SiteState state{refusal, site_, place_, progress.applied, NowSeconds(), failure, {}};
     state.site.plan.clear();
     for (const membership::Member& member : first()->cluster().Members()) {

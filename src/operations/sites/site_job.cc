@@ -14,7 +14,7 @@ using apply::SiteRole;
 constexpr env::Duration kBusyPollInterval = env::milliseconds(200),
                         kIdlePollInterval = env::seconds(1),
                         kLongestPollInterval = env::seconds(15);
-// Such a failure may come only after a whole store was read.
+// Damage may show only after a whole store was read, so the next attempt waits this many times as long.
 constexpr int kRestAfterDamage = 4;
 // A member that is not ready by then must copy all stores from the others.
 constexpr env::Duration kWaitForStragglers = env::seconds(5);
@@ -25,7 +25,7 @@ Status Keep(Result<T> result, T* to) {
   return result.status();
 }
 
-// A failure changes the record too, and must not bring its own repetition forward.
+// A failure is noted in the record. If that counted as news, the member would retry without a pause.
 bool DifferButForObstacles(SiteRecord one, const SiteRecord& other) {
   one.number = other.number;
   one.obstacles = other.obstacles;
@@ -91,6 +91,7 @@ bool SiteJob::TakeView(MemberView view) {
     config_ = *std::exchange(wanted_, std::nullopt);
     repository_.reset();
     sources_ = {};
+    manifest_ = {};
     pinned_.clear();
     news = true;
   }
@@ -125,8 +126,12 @@ Status SiteJob::Perform(const Step& step) {
     case Task::kSaveLast:
       return Keep(SaveLast(), &found_.last_backup);
     case Task::kAnnounce:
+      if (Status s = site.role == SiteRole::kHandedOver ? OkStatus() : CheckHas(site.backup);
+          !s.ok())
+        return s;
       return marks().Announce(site.name(), {site.fence, step.backup});
     case Task::kCancelHandOver:
+      if (Status s = CheckHas(site.backup); !s.ok()) return s;
       return Keep(marks().Decide(site.name(), site.fence, Verdict::kCancelled), &found_.verdict);
     case Task::kSettle:
       return Settle();
@@ -146,9 +151,11 @@ Status SiteJob::Perform(const Step& step) {
     case Task::kVerifyBytes:
       return Keep(Rehearse(), &found_.rehearsal);
     case Task::kTakeHandOver:
+      if (Status s = CheckHas(site.candidate.backup); !s.ok()) return s;
       return Keep(marks().Decide(site.candidate.from, site.candidate.hand_over, Verdict::kTaken),
                   &found_.verdict);
     case Task::kTakeOver:
+      if (Status s = CheckHas(site.candidate.backup); !s.ok()) return s;
       return Keep(TakeOver(), &found_.successor);
     case Task::kPrepare:
       return Prepare(step.backup);
@@ -188,11 +195,26 @@ env::Duration SiteJob::Interval() const {
 }
 
 Status SiteJob::Open() {
+  const SiteRecord& site = view_.site;
+  const bool writes_wait = !site.follows() || site.only_planned || site.candidate.planned;
+  const env::Duration outage = writes_wait ? kShortOutage : backup::kLongestOutage;
+  const bool fits = std::exchange(config_.access.outage, outage) == outage;
   // Later backups need the new key.
-  if (repository_ != nullptr && repository_->HasNewKey()) repository_.reset();
+  if (repository_ != nullptr && (!fits || repository_->HasNewKey())) repository_.reset();
   if (repository_ != nullptr) return OkStatus();
   return Keep(OpenRepository(files_, config_, [cluster = cluster_] { return cluster->stops(); }),
               &repository_);
+}
+
+// The setting may name another repository by now. Both sites could then win, each in its own.
+Status SiteJob::CheckHas(const apply::SiteBackup& backup) const {
+  if (backup.number == 0) return OkStatus();
+  const Result<backup::Contents> contents = repository_->Since(backup.number).List();
+  if (!contents.ok() || contents->contains({backup.number, backup.run})) return contents.status();
+  return repository_->Explain(
+      {StatusCode::kFailedPrecondition,
+       "it lacks the backup " + std::to_string(backup.number) +
+           " of this switch; set backup-repository to the one that has it"});
 }
 
 Status SiteJob::Load(const apply::SiteBackup& backup) {

@@ -54,6 +54,7 @@ class SiteJob {
   env::Duration Interval() const;
   Status Open();
   SiteMarks marks() const { return SiteMarks(*repository_); }
+  Status CheckHas(const apply::SiteBackup& backup) const;
   // Into `manifest_`.
   Status Load(const apply::SiteBackup& backup);
 

@@ -31,8 +31,8 @@ constexpr env::Duration kFirstBackupTimeout = env::seconds(10);
 constexpr env::Duration kQuietStep = env::seconds(3);
 
 constexpr char kStillStandby[] =
-    ". This cluster is still a standby. If the other site has handed over, `cairn standby resume` "
-    "works there";
+    ". This cluster is still a standby. If no site takes writes now, run `cairn standby resume` on "
+    "the one that has handed over";
 
 env::Time SiteNow() { return env::posix::Loop().Now(); }
 
@@ -84,6 +84,9 @@ class SiteClient {
     if (!state.ok()) return state;
     SiteState last = *state;
     for (env::Time heard = SiteNow(), well = heard; !state.ok() || !is_done(state->site);) {
+      // After a failure that has passed, the next attempt may take long, and must go on.
+      const bool fails_again =
+          state.ok() && (RepeatsOf(*state) == 0 || RepeatsOf(*state) != RepeatsOf(last));
       if (state.ok()) {
         last = *state;
         heard = SiteNow();
@@ -95,7 +98,7 @@ class SiteClient {
       if (locked_out && HasSwitched(&last.site)) return last;
       if (locked_out || SiteNow() - heard > kSiteSilence)
         return Status(state.status().code(), state.status().message() + "; see `cairn status`");
-      if (SiteNow() - well > kSiteFailureTimeout) return GiveUp(*state);
+      if (fails_again && SiteNow() - well > kSiteFailureTimeout) return GiveUp(*state);
       SitePause(kSitePollInterval);
       state = Get();
     }
@@ -130,6 +133,14 @@ class SiteClient {
   static Result<SiteState> UnlessRefused(Result<SiteState> state) {
     if (!state.ok() || state->refusal.empty()) return state;
     return Status(StatusCode::kFailedPrecondition, monitor::Printable(state->refusal));
+  }
+
+  // 0: the obstacle is no failure, and simply lasts.
+  static uint64_t RepeatsOf(const SiteState& state) {
+    uint64_t repeats = 0;
+    for (const auto& [id, obstacle] : state.site.obstacles)
+      repeats += obstacle.text == state.failure ? obstacle.repeats : 0;
+    return repeats;
   }
 
   // Behind the fence, only the switch changes the users.

@@ -1,5 +1,6 @@
 #include "src/operations/sites/trials.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "src/env/worker.h"
@@ -10,21 +11,25 @@ namespace cairn::standby {
 
 TrialOutcome Trials::Poll(const Trial& trial, const config::BackupConfig& config,
                           const apply::SiteRecord& site) {
-  if (wanted_.exchange(trial.id) == trial.id) return outcome_;
-  outcome_ = {.pending = true};
+  constexpr size_t kMostTrials = 8;
+  const auto known = [this](uint64_t id) {
+    return std::ranges::find_if(recent_, [id](const auto& each) { return each.first == id; });
+  };
+  if (known(trial.id) != recent_.end()) return known(trial.id)->second;
+  if (recent_.size() == kMostTrials && !recent_.front().second.pending) recent_.pop_front();
+  if (recent_.size() == kMostTrials) return {.pending = true};
   if (worker_ == nullptr) worker_ = executor_.NewWorker("backup-probe", env::Priority::kOrdinary);
+  recent_.emplace_back(trial.id, TrialOutcome{.pending = true});
   env::OnWorker(
       *worker_, [this, trial, config, site] { return Run(trial, config, site); },
-      [this, id = trial.id](TrialOutcome outcome) {
-        if (wanted_ == id) outcome_ = std::move(outcome);
-      });
-  return outcome_;
+      [known, id = trial.id](TrialOutcome outcome) { known(id)->second = std::move(outcome); });
+  return {.pending = true};
 }
 
-TrialOutcome Trials::Run(const Trial& trial, const config::BackupConfig& config,
+TrialOutcome Trials::Run(const Trial& trial, config::BackupConfig config,
                          apply::SiteRecord site) const {
-  const auto repository =
-      OpenRepository(files_, config, [this, id = trial.id] { return wanted_ != id; });
+  config.access.outage = kShortOutage;
+  const auto repository = OpenRepository(files_, config, [this] { return stops_.load(); });
   if (!repository.ok()) return {.refusal = repository.status()};
   const bool follows = site.role == apply::SiteRole::kStandby;
   const uint64_t present = follows                                 ? site.source
@@ -40,7 +45,7 @@ TrialOutcome Trials::Run(const Trial& trial, const config::BackupConfig& config,
   site.source = present;
   site.successor = 0;
   if (Status s = sources.Refresh(**repository, site); !s.ok()) return {.refusal = s};
-  // A site that has taken over is followed anyway.
+  // On the way back, the marks lead from this site to its successor. No lock is lost by that.
   if (trial.wanted_source != 0) {
     const bool same = !follows && sources.Has(source->identity);
     return {.source = same ? present : source->identity, .others = std::move(source->others)};

@@ -4,7 +4,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
+#include <utility>
 
 #include "src/env/executor.h"
 #include "src/operations/backups/wiring/backup_flags.h"
@@ -17,21 +19,20 @@ class Trials {
   // Both outlive it.
   Trials(env::Executor& executor, env::FileSystem& files) : executor_(executor), files_(files) {}
   // Waits for its thread.
-  ~Trials() { wanted_ = 0; }
+  ~Trials() { stops_ = true; }
 
-  // The first call with an id begins the trial, and gives up an earlier one. `site` is the cluster's
-  // record now. It reads all manifests, so a call's time may not suffice.
+  // The first call with an id begins the trial. `site` is the cluster's record now.
+  // It reads all manifests, so a call's time may not suffice.
   TrialOutcome Poll(const Trial& trial, const config::BackupConfig& config,
                     const apply::SiteRecord& site);
 
  private:
-  TrialOutcome Run(const Trial& trial, const config::BackupConfig& config,
-                   apply::SiteRecord site) const;
+  TrialOutcome Run(const Trial& trial, config::BackupConfig config, apply::SiteRecord site) const;
 
   env::Executor& executor_;
   env::FileSystem& files_;
-  std::atomic<uint64_t> wanted_ = 0;
-  TrialOutcome outcome_;
+  std::atomic<bool> stops_ = false;
+  std::deque<std::pair<uint64_t, TrialOutcome>> recent_;  // by id, the oldest first
   std::unique_ptr<env::Worker> worker_;
 };
 

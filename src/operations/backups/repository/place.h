@@ -12,6 +12,7 @@
 
 #include "src/base/status.h"
 #include "src/env/file.h"
+#include "src/env/time.h"
 
 namespace cairn::backup {
 
@@ -53,13 +54,17 @@ std::unique_ptr<Place> FolderPlace(env::FileSystem& files, std::string path,
 // The attachments of a file of `cairn backup`. They can only be read.
 Result<std::unique_ptr<Place>> FilePlace(env::FileSystem& files, const std::string& path);
 
+// A backup that is silent for three times as long counts as abandoned.
+inline constexpr env::Duration kLongestOutage = env::seconds(300);
+
 // Whether it is meant as a URL, and not as a folder.
 bool IsUrl(std::string_view place);
 // `url` is s3://BUCKET/PREFIX, http(s)://HOST/BUCKET/PREFIX, or one of Amazon's with the bucket in
 // the host's name. `variables` are like "AWS_ACCESS_KEY_ID=...". It does not connect yet. Calls wait
-// five minutes for a store that was up before. They end with Cancelled once `gives_up`.
+// for a store that was up before, up to `outage`. They end with Cancelled once `gives_up`.
 Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
-                                       std::function<bool()> gives_up);
+                                       std::function<bool()> gives_up,
+                                       env::Duration outage = kLongestOutage);
 // Checks only the form of such a URL.
 Status CheckS3Url(std::string_view url);
 

@@ -203,22 +203,22 @@ bool IsUrl(std::string_view place) {
 Status CheckS3Url(std::string_view url) { return ParseS3Url(url).status(); }
 
 Result<std::unique_ptr<Place>> S3Place(std::string_view url, std::vector<std::string> variables,
-                                       std::function<bool()> gives_up) {
+                                       std::function<bool()> gives_up, env::Duration outage) {
   const Result<S3Url> parsed = ParseS3Url(url);
   if (!parsed.ok()) return parsed.status();
   if (parsed->bucket_in_host)
     variables.insert(variables.begin(), "AWS_S3_ADDRESSING_STYLE=virtual");
-  const auto note = [](const std::string& outage) {
-    log::Warn("waiting for the repository", {{"error", outage}});
+  const auto note = [](const std::string& why) {
+    log::Warn("waiting for the repository", {{"error", why}});
   };
-  // A backup that is silent for three times as long counts as abandoned.
-  s3::GatewayLink::Options options{.run_turn = nullptr,
-                                   .gives_up = std::move(gives_up),
-                                   .note = note,
-                                   .timeout = env::seconds(300),
-                                   .timeout_text = "five minutes",
-                                   .judge = JudgeS3Answer,
-                                   .foreign = true};
+  s3::GatewayLink::Options options{
+      .run_turn = nullptr,
+      .gives_up = std::move(gives_up),
+      .note = note,
+      .timeout = outage,
+      .timeout_text = outage == kLongestOutage ? "five minutes" : "some seconds",
+      .judge = JudgeS3Answer,
+      .foreign = true};
   if (!parsed->endpoint.empty()) options.endpoints = parsed->endpoint;
   auto client = S3Client::Make(std::move(variables), std::move(options));
   if (!client.ok()) return client.status();

@@ -41,7 +41,7 @@ Result<std::unique_ptr<Place>> Access::Reach(env::FileSystem& files,
     AddOfProcess({"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"},
                  &all);
   }
-  return S3Place(place, std::move(all), std::move(gives_up));
+  return S3Place(place, std::move(all), std::move(gives_up), outage);
 }
 
 Result<std::unique_ptr<Repository>> Access::Open(env::FileSystem& files, Repository::Mode mode,

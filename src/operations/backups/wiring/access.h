@@ -17,6 +17,7 @@ struct Access {
   std::string passphrase = {};              // empty: it is not encrypted
   std::vector<std::string> variables = {};  // for S3, such as "AWS_REGION=eu-west-1"
   bool may_be_plain = false;                // a new repository needs no key
+  env::Duration outage = kLongestOutage;    // for which a call to S3 is repeated
 
   // `files` outlives the result. InvalidArgument: the settings are wrong. If the variables say
   // nothing about proxies, those of this process count.

@@ -45,7 +45,7 @@ class Decision {
     Step step = site_.follows() ? AsStandby() : AsSource();
     if (step.task == Task::kRest) return End(step.outcome, /*unfit=*/false);
     if (!Tried(step.task)) return step;
-    // All members do these, so all learn when they are fit again.
+    // Only tasks that each member repeats make it unfit, or it could never get fit again.
     constexpr Task kOfAll[] = {Task::kOpen, Task::kStage, Task::kVerifyStage, Task::kPrepare};
     const bool needs_key = step.task == Task::kCheckKey && site_.phase != SitePhase::kNone;
     return End(Outcome(step.task), IsIn(kOfAll, step.task) || needs_key);
@@ -78,10 +78,14 @@ class Decision {
     const bool known = site_.obstacles.contains(view_.self.value);
     if (site_.rehearses && acts_ && !outcome.ok() && (!unfit || known))
       return Change(BackToStandby(site_, outcome.message()));
-    const bool ordered = site_.order != 0 || site_.cancels || site_.role == SiteRole::kPromoting;
     Step step = Change(site_);
-    if (!outcome.ok() && (ordered || unfit))
-      step.record.obstacles[view_.self.value] = {unfit, ordered ? outcome.message() : ""};
+    if (!outcome.ok() && site_.has_order()) {
+      const uint64_t repeats = known ? site_.obstacles.at(view_.self.value).repeats : 0;
+      step.record.obstacles[view_.self.value] = {unfit, outcome.message(),
+                                                 repeats + (acts_ ? 1 : 0)};
+    } else if (!outcome.ok() && unfit) {
+      step.record.obstacles[view_.self.value] = {.unfit = true};
+    }
     if (step.record.obstacles == site_.obstacles) return Rest(outcome);
     step.outcome = outcome;
     return step;
@@ -195,7 +199,7 @@ class Decision {
     return Rest({StatusCode::kFailedPrecondition, why});
   }
 
-  // Only the loss of a site, or the operator's own choice of a backup, excuses what is missing.
+  // A forced promotion goes on without some bytes or the key, as does one with a named backup.
   bool NeedsAll() const {
     return site_.rehearses || (site_.candidate.planned && site_.wanted_backup.empty());
   }
@@ -232,12 +236,19 @@ class Decision {
     if (site_.rehearses || !acts_) return std::nullopt;
     if (std::optional<Step> step = Survey()) return step;
     const apply::Candidate &chosen = site_.candidate, &offered = found_.offer.candidate;
+    if (offered.from != chosen.from || offered.hand_over != chosen.hand_over)
+      return Overtaken(offered.from != chosen.from);
     // A site that still saves must not make the promotion begin again and again.
-    const bool outdated =
-        offered.backup.unix_seconds > chosen.backup.unix_seconds + kLongestPassOverSeconds;
-    if (offered.from == chosen.from && offered.hand_over == chosen.hand_over && !outdated)
+    if (offered.backup.unix_seconds <= chosen.backup.unix_seconds + kLongestPassOverSeconds)
       return std::nullopt;
-    return Overtaken(offered.from != chosen.from);
+    if (site_.chose_again) {
+      return GiveUp(
+          "the other site makes backups faster than this one applies them; stop it, or give "
+          "--backup");
+    }
+    SiteRecord next = WithoutCandidate(site_);
+    next.chose_again = true;
+    return Change(std::move(next));
   }
 
   // A planned switch never turns into a forced one by itself.
@@ -278,11 +289,12 @@ class Decision {
   Step Fetch() const {
     if (!Did(Task::kFeed)) return Do(Task::kFeed, site_.candidate.backup);
     SiteRecord next = site_;
-    if (Failed(Task::kFetch) && MUTATION("site-takes-over-before-bytes")) {
+    const bool is_lost = Outcome(Task::kFetch).code() == StatusCode::kDataLoss;
+    if (is_lost && MUTATION("site-takes-over-before-bytes")) {
       next.lacks.clear();
-    } else if (Failed(Task::kFetch) && !NeedsAll()) {
+    } else if (site_.wanted_backup.empty() ? is_lost && !NeedsAll() : Failed(Task::kFetch)) {
       next.lacks = Outcome(Task::kFetch).message();
-    } else if (Outcome(Task::kFetch).code() == StatusCode::kDataLoss) {
+    } else if (is_lost) {
       return GiveUp(Outcome(Task::kFetch).message());
     } else if (!Did(Task::kFetch)) {
       return Do(Task::kFetch, site_.candidate.backup);
@@ -353,7 +365,8 @@ class Decision {
     for (const auto& [id, name] : view_.members) {
       if (IsAway(view_, id) && !IsIn(next.away, id)) next.away.push_back(id);
     }
-    std::erase_if(next.away, [this](NodeId id) { return !IsAway(view_, id); });
+    // A damaged store makes each of its holders unfit, and must not go round for ever.
+    if (site_.is_final) std::erase_if(next.away, [this](NodeId id) { return !IsAway(view_, id); });
     if (site_.plan.empty() && next.away != site_.away) return Enter(site_.phase, std::move(next));
     return Rest({StatusCode::kUnavailable,
                  "the store " + Quoted(store.name) + " lacks a majority of its members" + why});

@@ -38,15 +38,17 @@ Result<SiteRecord> FollowAnother(const SiteRecord& site, const SiteOrder& order)
   if (same) return next;
   next.wanted_source = order.wanted_source;
   next.source = 0;
+  next.obstacles.clear();
   next.checks_locks = site.checks_locks && order.wanted_source != site.known_as;
   return next;
 }
 
 Result<SiteRecord> ObeyFollow(const SiteRecord& site, const SiteOrder& order) {
   if (site.role == SiteRole::kPromoting) return IsBeingPromoted();
-  // Its own identity stands for its successor, but only if the marks of its fence have that name.
+  // On the way back, a site follows its own identity, whose mark leads to the successor. A recovered
+  // site has a new identity without such a mark, and would take over from nobody.
   const bool leads_on = site.follows()
-                            ? site.known_as == site.owner
+                            ? site.known_as == site.owner || site.source == site.owner
                             : site.role != SiteRole::kActive && site.name() == site.owner;
   if (order.wanted_source == site.owner && !leads_on)
     return Cannot("a cluster cannot follow itself");
@@ -93,7 +95,10 @@ Result<SiteRecord> ObeyPromote(const SiteRecord& site, const SiteOrder& order, u
   if (!chooses && !widens) return site;
   SiteRecord next = chooses ? WithoutCandidate(site) : Changed(site);
   next.only_planned = site.only_planned && order.only_planned;
-  if (chooses) next.wanted_backup = order.wanted_backup;
+  if (chooses) {
+    next.wanted_backup = order.wanted_backup;
+    next.obstacles.clear();
+  }
   return next;
 }
 
@@ -163,7 +168,7 @@ SiteRecord BackToStandby(const SiteRecord& site, std::string refusal) {
   SiteRecord next = WithoutCandidate(site);
   next.role = SiteRole::kStandby;
   next.order = next.successor = 0;
-  next.revocable = next.rehearses = next.only_planned = false;
+  next.revocable = next.rehearses = next.chose_again = next.only_planned = false;
   next.wanted_backup.clear();
   next.obstacles.clear();
   next.refusal = std::move(refusal);
