@@ -224,7 +224,7 @@ class Move {
     view.site = site_.site();
     view.self = view.leader = NodeId(member + 1);
     view.voters = site_.members.size();
-    view.groups = {kFirstGroup};
+    view.groups[kFirstGroup] = "default";
     view.has_plan = site_.members[member].has_plan;
     for (size_t i = 0; i < site_.members.size(); ++i) {
       view.members[NodeId(i + 1)] = "m";

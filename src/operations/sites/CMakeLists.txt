@@ -6,4 +6,5 @@ cairn_library(standby
   DEPS cairn_backup_service cairn_config cairn_datadir cairn_etcd_restore cairn_objects_ledger
     cairn_grpc_client cairn_mount_machine cairn_standby_protocol)
 
-cairn_test(standby_test SOURCES followed_bytes_test.cc protocol/orders_test.cc DEPS cairn_standby)
+cairn_test(standby_test
+  SOURCES followed_bytes_test.cc marks_test.cc protocol/machine_test.cc protocol/orders_test.cc DEPS cairn_standby)

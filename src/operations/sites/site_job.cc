@@ -83,10 +83,12 @@ Status SiteJob::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {
 bool SiteJob::TakeView(MemberView view) {
   bool news = DifferButForObstacles(view.site, view_.site) || ActorOf(view) != ActorOf(view_) ||
               view.unreached != view_.unreached;
+  const SiteRecord &before = view_.site, &now = view.site;
+  if (now.role != before.role || now.phase != before.phase || now.plan != before.plan)
+    step_since_ = cluster_->Now();
   view_ = std::move(view);
   view_.has_plan = view_.site.follows() && HasPlan(files_, options_.stage);
-  if (!view_.site.plan.empty() && !plan_since_) plan_since_ = cluster_->Now();
-  view_.plan_is_old = plan_since_ && cluster_->Now() >= *plan_since_ + kWaitForStragglers;
+  view_.has_waited = cluster_->Now() >= step_since_ + kWaitForStragglers;
   if (const std::lock_guard lock(mutex_); wanted_) {
     config_ = *std::exchange(wanted_, std::nullopt);
     repository_.reset();

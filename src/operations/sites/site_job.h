@@ -106,8 +106,7 @@ class SiteJob {
   Stage stage_;
   backup::Manifest manifest_;
   std::map<NodeId, backup::BackupId> pinned_;  // by reader
-  std::optional<env::Time> plan_since_;
-  env::Time next_pass_, next_scrub_;
+  env::Time step_since_, next_pass_, next_scrub_;
   // The change that follows a long task may lose to another. These spare the next pass that task.
   uint64_t caught_up_for_ = 0, stage_verified_for_ = 0;  // an order
   std::pair<uint64_t, apply::Rehearsal> rehearsed_;      // likewise

@@ -51,8 +51,8 @@ MemberView ViewOf(member::Host& host) {
   if (view.site.pauses_mounts()) {
     // Host::stores() may not show the last store yet that was made before the fence.
     const placement::StoreMap map = placement::MapRecords(store).Read();
-    view.groups = {kFirstGroup};
-    for (const auto& [group, record] : map.all()) view.groups.push_back(group);
+    view.groups[kFirstGroup] = placement::kDefaultStore;
+    for (const auto& [group, record] : map.all()) view.groups[group] = record.name;
   }
   if (!view.site.is_final) return view;
   view.settings = apply::ReadSettings(store);

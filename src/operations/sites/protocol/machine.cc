@@ -109,7 +109,7 @@ class Decision {
       if (!Did(Task::kCatchUp)) return Do(Task::kCatchUp);
       return Enter(SitePhase::kPauseMounts, site_);
     }
-    if (!AreGroupsDone()) return Rest();
+    if (std::optional<Step> step = AwaitGroups()) return *step;
     SiteRecord next = site_.Become(SiteRole::kHandingOver);
     next.order = site_.order;
     next.revocable = true;
@@ -121,7 +121,7 @@ class Decision {
     SiteRecord next = site_;
     if (site_.role == SiteRole::kHandedOver && site_.name() != site_.owner) return Rest();
     if (site_.backup.number == 0) {
-      if (!AreGroupsDone()) return Rest();
+      if (std::optional<Step> step = AwaitGroups()) return *step;
       if (!Did(Task::kSaveLast)) return Do(Task::kSaveLast);
       next.backup = found_.last_backup;
       next.revocable = false;
@@ -150,9 +150,15 @@ class Decision {
     return Change(std::move(next));
   }
 
-  bool AreGroupsDone() const {
-    return std::ranges::all_of(view_.groups,
-                               [&](GroupId id) { return IsIn(site_.done, id.value); });
+  // Nothing: all have done this step. The FenceKeeper does that.
+  std::optional<Step> AwaitGroups() const {
+    for (const auto& [id, name] : view_.groups) {
+      if (IsIn(site_.done, id.value)) continue;
+      if (!view_.has_waited) return Rest();
+      return Rest(
+          {StatusCode::kUnavailable, "the store " + Quoted(name) + " has not stopped its writes"});
+    }
+    return std::nullopt;
   }
 
   // ---- A standby
@@ -415,7 +421,7 @@ class Decision {
     if (!IsDone(view_.self)) return MarkDone(site_);
     if (!acts_) return Rest();
     if (std::optional<Step> step = AwaitMajorities()) return *step;
-    if (HasStragglers() && !view_.plan_is_old) return Rest();
+    if (HasStragglers() && !view_.has_waited) return Rest();
     if (!Did(Task::kOrderSwitch)) return Do(Task::kOrderSwitch);
     return Switch(site_.successor);
   }
@@ -456,9 +462,10 @@ NodeId ActorOf(const SiteView& view) {
 }
 
 std::string ObstacleOf(const SiteView& view) {
+  // Groups have small ids, so their obstacles come first. Those say more.
   const NodeId actor = ActorOf(view);
   for (const auto& [id, obstacle] : view.site.obstacles) {
-    if (id == actor.value || IsIn(view.groups, GroupId(id))) return obstacle.text;
+    if (id == actor.value || view.groups.contains(GroupId(id))) return obstacle.text;
   }
   return "";
 }

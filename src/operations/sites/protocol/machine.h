@@ -28,9 +28,9 @@ struct SiteView {
   size_t voters = 0;                      // with a witness
   bool changes_voters = false;
   std::vector<NodeId> unreached;
-  std::vector<GroupId> groups;  // only in a hand-over
-  bool has_plan = false;        // this member can switch without the others
-  bool plan_is_old = false;     // a member that is not ready by now holds nobody up
+  std::map<GroupId, std::string> groups;  // only in a hand-over; with the names of their stores
+  bool has_plan = false;                  // this member can switch without the others
+  bool has_waited = false;  // the record has had this role, phase and plan for some seconds
 };
 
 // Each may be repeated. The arguments are in the view's record, or in Step::backup.
