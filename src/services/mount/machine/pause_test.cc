@@ -35,6 +35,8 @@ TEST_F(Pause, WaitsForEachWriterAlsoIfItIsNewOrHasLapsed) {
   Mount late = Attach();
   EXPECT_THAT(Unpaused(), HasSubstr("`cairn fs evict home 4`"));
   Confirm(late, 1);
+  files_.FlushAll();
+  files_.Restart();
   Load();
   EXPECT_EQ(machine().head().paused_for, 40u);
   EXPECT_EQ(Unpaused(), "");
