@@ -204,7 +204,7 @@ class Chart(unittest.TestCase):
         pod = self.folder / "first"
         self.member(pod)
         self.apply(pod)
-        must("settings", "set", f"backup-repository={self.folder}/backups")
+        must("settings", "set", f"backup-repository={self.folder}/backups", "backup-plain=true")
         must("standby", "hand-over", "--yes")
         (pod / "applied").unlink()
         (self.folder / "apply.yml").write_text("roles: [readers]")

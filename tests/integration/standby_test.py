@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import subprocess
 import sys
 import tempfile
@@ -121,6 +122,67 @@ class Standbys(unittest.TestCase):
         standby.wait_objects(lambda objects: not objects["missing_copies"], "the trash needs no copy")
         self.promote(standby, f"--backup={base}", has=["kept"])
         standby.wait_whole()
+
+    def refuses(self, site, words, why):
+        done = site.cairn("standby", *words)
+        self.assertEqual(done.returncode, 1, done)
+        self.assertRegex(done.stderr, why)
+
+    def recover(self, site):
+        site.kill()
+        done = run_cairn("recover", f"--data-dir={site.members[0].data_dir}", "--yes")
+        self.assertEqual(done.returncode, 0, done)
+        site.members[0].start()
+        return done.stdout
+
+    def test_the_commands_refuse_what_would_lose_data(self):
+        first, repository = self.first, self.first.folder / "backups"
+        flags = [f"--repository={repository}"]
+        self.write(first, "early")
+        use_repository(first, flags, "backup-every=5s")
+        base = back_up(first, flags)
+        site = self.enterContext(S3Cluster(size=1))
+        must(site, "settings", "set", "auto-compaction-retention=7h")
+        settings = must(site, "settings", "ls")
+        key = site.folder / "backup.key"
+        key.touch(0o600)
+        key.write_text(random.randbytes(32).hex())
+        self.refuses(site, ["follow", "--yes", *flags, f"--encryption-key-file={key}"], "not encrypted.*Nothing has")
+        site.client().put("locked", headers={"x-amz-bucket-object-lock-enabled": "true"}).ok()
+        self.refuses(site, ["follow", "--yes", *flags], "object lock.*Nothing has changed")
+        site.client().delete("locked").ok()
+        self.assertEqual(must(site, "settings", "ls"), settings)
+        site.key = first.key
+        must(site, "standby", "follow", "--yes", *flags)
+        await_site(site, "standby", base)
+        self.assertRegex(must(site, "standby", "rehearse"), r"(?s)would serve the backup.*still a standby")
+
+        self.assertIn("stays a standby", self.recover(site))
+        identity = re.search(r"--from=\w+", self.recover(first))[0]
+        first.wait_serving()
+        use_repository(first, flags, "backup-every=5s")
+        self.write(first, "recovered")
+        recovered = back_up(first, flags)
+        self.refuses(site, ["promote", "--yes"], f"(?s)another cluster.*{identity}.*still a standby")
+        must(site, "standby", "follow", "--yes", identity)
+        await_site(site, "standby", recovered)
+
+        site.kill()
+        late = random.Random(1).randbytes(1_000_000)
+        first.client().put("bucket/late", late).ok()
+        must(first, "standby", "hand-over", "--yes")
+        pack = max(repository.glob("data/*/*"), key=os.path.getsize)
+        sound = pack.read_bytes()
+        pack.write_bytes(sound[:500_000] + b"damage" + sound[500_006:])
+        site.members[0].start()
+        self.refuses(site, ["promote"], "(?s)damaged.*still a standby")
+        self.assertIn("This cluster takes writes", must(first, "standby", "resume"))
+        pack.write_bytes(sound)
+        must(first, "standby", "hand-over", "--yes")
+        self.assertIn("no write is lost", must(site, "standby", "promote"))
+        site.wait_serving()
+        self.assertTrue(site.client().read("bucket/late") == late)
+        self.assertNotIn("7h", must(site, "settings", "ls"))
 
     def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
         flags = self.bucket_for_backups()

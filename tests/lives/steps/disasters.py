@@ -34,21 +34,31 @@ def resume(admin, world):
     backups.make_first_backup(admin, world)
 
 
-def recover_from(admin, world, survivor):
-    site = world.site
+def go_on_alone(admin, survivor):
+    """Returns the site's other members."""
+    site = admin.site
     admin.kill(*site.processes())
     others, site.members = [member for member in site.members if member is not survivor], [survivor]
     admin.erase(*(member.data_dir for member in others))
     admin.cairn("recover", f"--data-dir={survivor.data_dir}", "--yes")
     survivor.state, site.repair_after = "existing", "10m"  # or else the cluster forgets the others' disks
     admin.start(survivor)
-    settings.resume_schedule(admin, world)
+    return others
+
+
+def grow_again(admin, world, others):
     for member in others:
         members.admit(admin, world, member)
     if others:
-        members.admit_nodes(admin, site.nodes())
+        members.admit_nodes(admin, admin.site.nodes())
     else:
-        admin.start(*site.nodes())  # the cluster has kept its id, so their tokens are still valid
+        admin.start(*admin.site.nodes())  # the cluster has kept its id, so their tokens are still valid
+
+
+def recover_from(admin, world, survivor):
+    others = go_on_alone(admin, survivor)
+    settings.resume_schedule(admin, world)
+    grow_again(admin, world, others)
     resume(admin, world)
 
 

@@ -45,16 +45,16 @@ def admit(admin, world, member, learner=False):
     program = "cairn" if uses_cairn(admin) else "etcdctl"
     admin.command(program, "member", "add", member.name, f"--peer-urls={member.peer_url()}",
                   *(["--learner"] if learner else []), done="already exist")
-    member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in [*world.site.members, member])
+    member.initial_cluster = ",".join(f"{each.name}={each.peer_url()}" for each in [*admin.site.members, member])
     member.state = "existing"
-    if all(each.binary == world.binary for each in world.site.members):
+    if all(each.binary == world.binary for each in admin.site.members):
         member.binary = world.binary  # the cluster may have switched to the new formats
     admin.start(member)
     if learner:
         await_role(world, member, "learner")
         admin.command(program, "member", "promote", id_of(world, member), done="only promote a learner member\n")
     await_role(world, member, "follower", "leader")
-    world.site.members = [*world.site.members, member]
+    admin.site.members = [*admin.site.members, member]
 
 
 def id_of(world, member):

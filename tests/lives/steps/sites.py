@@ -83,7 +83,23 @@ def follow_through_trouble(admin, world, standby):
         outlast_pins(admin, world)
     admin.start(*away)
     await_backup(admin, world, standby)
+    rehearse(admin, standby)
+
+
+def rehearse(admin, standby):
+    with admin.at(standby):
+        if "A promotion would serve" not in (said := admin.cairn("standby", "rehearse")):
+            raise Violation(COMMAND, f"a rehearsal proves nothing: {said}")
     require_refusal(standby, "it is a standby")
+
+
+def recover_standby(admin, world, standby):
+    """It must go on following, without a command for that."""
+    with admin.at(standby):
+        others = disasters.go_on_alone(admin, admin.choose(standby.members))
+        require_refusal(standby, "it is a standby")
+        disasters.grow_again(admin, world, others)
+    await_backup(admin, world, standby)
 
 
 def put_probe(site, store):
@@ -188,11 +204,13 @@ def end_schedule(admin, world):
     admin.cairn("settings", "rm", "backup-repository", "backup-every", "backup-keep")
 
 
-def lose_site(admin, world, for_good):
+def lose_site(admin, world, for_good, recovers_standby=False):
     """Returns the lost site. All writes since the last backup may be gone."""
     schedule(admin, world)
     old, standby = world.site, found_standby(admin, world)
     follow_through_trouble(admin, world, standby)
+    if recovers_standby:
+        recover_standby(admin, world, standby)
     before = revisions(world)
     if for_good:
         give_up(admin, old)
@@ -210,6 +228,12 @@ def lose_site(admin, world, for_good):
 @step(fault=True, alone=True, on_previous=False)
 def fail_over(admin, world):
     lose_site(admin, world, for_good=True)
+    end_schedule(admin, world)
+
+
+@step(fault=True, alone=True, on_previous=False)
+def fail_over_to_recovered(admin, world):
+    lose_site(admin, world, for_good=True, recovers_standby=True)
     end_schedule(admin, world)
 
 
