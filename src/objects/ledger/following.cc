@@ -35,14 +35,13 @@ bool ParseFollowed(const std::map<std::string, std::string>& records, std::strin
 // No store of the backup names a list before this position. Its file systems may name later ones,
 // because they were saved before `files`. Those of a frozen store may name any.
 uint64_t OldTrashEnd(const pb::LedgerState& state, const follow::Finish& finish) {
-  if (state.cluster() == 0 || (finish.cluster != 0 && IsFrozen(state, ClusterId(finish.cluster))))
+  if (state.cluster() == 0 || IsFrozen(state, ClusterId(finish.cluster)))
     return state.trash_begin();
   const auto own = std::ranges::find(state.holds(), finish.hold, &pb::BackupHold::id);
   return own != state.holds().end() ? own->trash_from() : UnheldTrashEnd(state);
 }
 
-// All that describes lists and the trash. The rest counts disks and copies. Holds stay behind, because
-// their backups read the other site's disks.
+// All that describes lists and the trash. The rest counts disks and copies.
 void TakeState(const pb::LedgerState& from, pb::LedgerState* to) {
   to->set_last_id(std::max(to->last_id(), from.last_id()));
   to->set_encrypted_from(from.encrypted_from());
@@ -52,7 +51,7 @@ void TakeState(const pb::LedgerState& from, pb::LedgerState* to) {
   to->set_dropped_bytes(from.dropped_bytes());
   to->set_purged_bytes(from.purged_bytes());
   to->set_named_bytes(from.named_bytes());
-  to->clear_holds();
+  *to->mutable_holds() = from.holds();
   to->set_unheld_begin(from.unheld_begin());
   to->set_unheld_end(from.unheld_end());
   to->set_unheld_purged_slices(from.unheld_purged_slices());
@@ -285,7 +284,11 @@ Result<std::string> Following::Do(const follow::Finish& finish) {
   if (Status s = CheckTurn(finish.turn); !s.ok()) return s;
   pb::LedgerState state;
   if (!ParseFollowed(finish.records, kLedgerStateRecord, &state)) return BadFollowedRecord();
-  const uint64_t old_end = std::max(OldTrashEnd(state, finish), state.trash_begin());
+  const bool sets_aside = finish.cluster != 0;
+  const uint64_t old_end =
+      sets_aside ? std::max(OldTrashEnd(state, finish), state.trash_begin()) : record_->aside_end;
+  // Their backups read the other site's disks.
+  if (sets_aside) state.clear_holds();
   if (old_end < record_->aside_end) {
     return Status(StatusCode::kFailedPrecondition, Reason::kOther,
                   "the backup needs trash that an earlier one did not");
@@ -294,7 +297,8 @@ Result<std::string> Following::Do(const follow::Finish& finish) {
     Sweep();
     return std::string("more");
   }
-  if (MaybeDoDeferred() || MaybeSetAside(state.trash_begin(), old_end)) return std::string("more");
+  if (MaybeDoDeferred() || (sets_aside && MaybeSetAside(state.trash_begin(), old_end)))
+    return std::string("more");
   if (Status s = TakeRecords(finish.records, state); !s.ok()) return s;
   std::string reached = std::move(record_->target);
   record_.emplace().applied = std::move(reached);

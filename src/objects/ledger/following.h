@@ -50,8 +50,8 @@ struct Record {
   uint32_t aside_slices = 0;
 };
 void Fields(auto& io, Is<Record> auto& v) {
-  io(v.applied, v.target, codec::Fixed(v.turn), v.last_key, v.old_revision, v.sweep_from, v.sealed,
-     v.aside_end, v.aside_slices);
+  io(v.applied, v.target, codec::Fixed(v.turn), v.last_key, v.old_revision, v.sweep_from, v.sealed);
+  io.Tail(v.aside_end != 0 || v.aside_slices != 0, v.aside_end, v.aside_slices);
 }
 
 // Begins a turn, or takes over the same one. Without `from`, it replaces everything. The reply is the
@@ -75,11 +75,13 @@ void Fields(auto& io, Is<Keys> auto& v) { io(codec::Fixed(v.turn), v.changes); }
 struct Finish {
   uint64_t turn = 0;
   std::map<std::string, std::string> records;
+  // These came with format version 7. Without them, nothing is set aside, and the holds come along.
   uint64_t hold = 0;     // the backup's; if the records lack it, their oldest hold counts
-  uint64_t cluster = 0;  // that has made the backup; 0: unknown
+  uint64_t cluster = 0;  // that has made the backup
 };
 void Fields(auto& io, Is<Finish> auto& v) {
-  io(codec::Fixed(v.turn), v.records, codec::Fixed(v.hold), codec::Fixed(v.cluster));
+  io(codec::Fixed(v.turn), v.records);
+  io.Tail(v.cluster != 0, codec::Fixed(v.hold), codec::Fixed(v.cluster));
 }
 
 // From now on no command changes the ledger, so all replicas keep the same keys.

@@ -117,6 +117,19 @@ TEST_F(FollowingTest, AnExtentIsRefilledAgainOnlyWhileItGrows) {
   EXPECT_EQ(Good(made_.id), 1u);
 }
 
+TEST_F(FollowingTest, TheCommandsAndTheRecordOfFormat6KeepTheirBytesAndTheirEffect) {
+  EXPECT_EQ(codec::Encode(follow::Finish{1, {}}), std::string("\1\0\0\0\0\0\0\0\0", 9));
+  const std::string idle(14, '\0');
+  EXPECT_EQ(codec::Encode(follow::Record()), idle);
+  EXPECT_TRUE(codec::Parse<follow::Record>(idle));
+  source_.Drop(first_);
+  Hold(1);
+  maker_ = ClusterId();
+  Finish(Feed(/*all=*/true));
+  EXPECT_TRUE(standby_.Table('a').empty());
+  EXPECT_EQ(standby_.state().holds_size(), 1);
+}
+
 TEST_F(FollowingTest, NoReferenceGoesBeforeAllNewOnesHaveCome) {
   source_.Release(made_.handle);
   Finish(Feed(/*all=*/true));

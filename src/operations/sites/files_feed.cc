@@ -37,11 +37,15 @@ Status FeedKeys(const backup::Repository& repository, const backup::SavedStore& 
 
 // An empty `from` replaces everything.
 Status FeedTurn(const backup::Repository& repository, const std::string& from,
-                const std::string& to, const ProposeFollow& propose) {
+                const std::string& to, version::Version format, const ProposeFollow& propose) {
   const std::optional<Label> earlier = Label::Parse(from), later = Label::Parse(to);
   if (!later || (!from.empty() && (!earlier || !earlier->LeadsTo(*later))))
     return {StatusCode::kFailedPrecondition, "the backup does not continue the applied one"};
   follow::Finish finish{.turn = backup::RandomNumber() | 1, .records = {}};
+  if (format >= version::kSeventh) {
+    finish.hold = later->manifest.id.run;
+    finish.cluster = later->manifest.cluster;
+  }
   const bool saved = !later->store().name.empty();
   // Damage here should show before anything changes.
   if (saved) {
@@ -73,19 +77,20 @@ bool NeedsAll(const Status& failure) {
 }  // namespace
 
 Result<std::string> FeedFiles(const backup::Repository& repository, const Label& to,
-                              const std::optional<follow::Record>& present,
+                              const std::optional<follow::Record>& present, version::Version format,
                               const ProposeFollow& propose) {
   std::string applied = present ? present->applied : "";
   // Keys of a turn that was interrupted may be in no later backup's changes.
   if (present && !present->target.empty()) {
-    const Status ended = FeedTurn(repository, applied, present->target, propose);
+    const Status ended = FeedTurn(repository, applied, present->target, format, propose);
     if (!ended.ok() && !NeedsAll(ended)) return ended;
     applied = ended.ok() ? present->target : "";
   }
   if (const auto label = Label::Parse(applied); label && label->HasSameState(to)) return applied;
   const std::string target = to.Encode();
-  Status status = FeedTurn(repository, applied, target, propose);
-  if (NeedsAll(status) && !applied.empty()) status = FeedTurn(repository, "", target, propose);
+  Status status = FeedTurn(repository, applied, target, format, propose);
+  if (NeedsAll(status) && !applied.empty())
+    status = FeedTurn(repository, "", target, format, propose);
   if (!status.ok()) return Status(status.code(), "the store `files`: " + status.message());
   return target;
 }

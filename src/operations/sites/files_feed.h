@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "src/cluster/version/versions.h"
 #include "src/objects/ledger/following.h"
 #include "src/operations/sites/stage.h"
 
@@ -17,7 +18,7 @@ using ProposeFollow = std::function<Result<std::string>(const objects::follow::C
 // label that the store then has. It blocks, and a later call goes on where this one has stopped.
 Result<std::string> FeedFiles(const backup::Repository& repository, const Label& to,
                               const std::optional<objects::follow::Record>& present,
-                              const ProposeFollow& propose);
+                              version::Version format, const ProposeFollow& propose);
 
 // The system records of a saved store whose names begin with `prefix`.
 Result<std::map<std::string, std::string>> ReadSystemRecords(const backup::Repository& repository,

@@ -107,9 +107,10 @@ Result<std::string> SiteJob::ApplyFiles(const backup::Manifest& manifest) {
   const Result<FilesView> files = ReadFencedFiles();
   if (!files.ok()) return files.status();
   if (Status s = Pin(kNobody, manifest); !s.ok()) return s;
-  return FeedFiles(
-      *repository_, Label::Of(manifest, objects::kStoreName), files->following,
-      [this](const objects::follow::Command& step) { return member_.Propose(*cluster_, step); });
+  return FeedFiles(*repository_, Label::Of(manifest, objects::kStoreName), files->following,
+                   version::Version(view_.format), [this](const objects::follow::Command& step) {
+                     return member_.Propose(*cluster_, step);
+                   });
 }
 
 Result<uint64_t> SiteJob::Feed(const backup::Manifest& manifest) {
