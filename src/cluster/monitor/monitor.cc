@@ -1,11 +1,28 @@
 #include "src/cluster/monitor/monitor.h"
 
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+
 #include <algorithm>
 
 #include "src/cluster/monitor/diagnosis.h"
 #include "src/cluster/monitor/site.h"
 
 namespace cairn::monitor {
+namespace {
+
+// The usual order of a map depends on addresses, so a simulated run could not be replayed.
+std::string SerializeInOrder(const cairnpb::Vitals& vitals) {
+  std::string bytes;
+  google::protobuf::io::StringOutputStream stream(&bytes);
+  google::protobuf::io::CodedOutputStream coded(&stream);
+  coded.SetSerializationDeterministic(true);
+  vitals.SerializeToCodedStream(&coded);
+  coded.Trim();
+  return bytes;
+}
+
+}  // namespace
 
 void Monitor::Tick() {
   contacts_.Tick();
@@ -14,7 +31,7 @@ void Monitor::Tick() {
   *vitals.mutable_work() = WorkBetween(work_told_, seen.vitals.work());
   work_told_ = seen.vitals.work();
   vitals.set_time_ms(seen.unix_ms);
-  const std::string bytes = vitals.SerializeAsString();
+  const std::string bytes = SerializeInOrder(vitals);
   for (const Link& link : seen.links) contacts_.OnSent(link.peer, send_(link.peer, bytes));
 
   history_.AddWork(seen.self, vitals.work());
