@@ -29,6 +29,13 @@ bool Auditor::is_idle() const {
   return !due || read_ == site_.era || site_.record.follows();
 }
 
+// One that has not switched yet would answer with the standby's own data.
+const Machine& Auditor::AnyMember() {
+  std::vector<const Machine*> members(site_.members.begin(), site_.members.end());
+  std::erase_if(members, [this](const Machine* member) { return member->era != era_; });
+  return members.empty() ? *site_.members.front() : *AnyOf(process_.random(), members);
+}
+
 env::Routine<> Auditor::Run() {
   for (;;) {
     co_await env::Sleep(process_, kBetweenReads);

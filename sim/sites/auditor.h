@@ -26,7 +26,7 @@ class Auditor {
   bool Lasts() const { return site_.era == era_ && !site_.record.follows(); }
   void Compare(Store store, const std::set<std::string>& keys, env::Time asked);
   void Fail(const std::string& what);
-  const Machine& AnyMember() { return *AnyOf(process_.random(), site_.members); }
+  const Machine& AnyMember();
 
   env::sim::Process& process_;
   Scene& scene_;
