@@ -162,6 +162,7 @@ class Standbys(unittest.TestCase):
         first.wait_serving()
         use_repository(first, flags, "backup-every=5s")
         self.write(first, "recovered")
+        first.client().delete("bucket/early").ok()  # a frozen standby would try to purge this trash
         recovered = back_up(first, flags)
         self.refuses(site, ["promote", "--yes"], f"(?s)another cluster.*{identity}.*still a standby")
         must(site, "standby", "follow", "--yes", identity)

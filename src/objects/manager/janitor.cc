@@ -26,7 +26,14 @@ pb::LedgerCommand NextPurge(const ManagerContext& context) {
 }  // namespace
 
 env::Routine<Status> PurgeTrash(ManagerContext& context, background::Job& job) {
-  if (follow::Read(context.parts.store)) co_return OkStatus();  // the followed site does it
+  // The followed site does it. A freeze from a restore or a recovery would only keep a standby from
+  // fetching and freeing bytes, because the repository has all that its records name.
+  if (const std::optional<follow::Record> following = follow::Read(context.parts.store)) {
+    if (following->sealed || !context.frozen()) co_return OkStatus();
+    pb::LedgerCommand resume;
+    resume.mutable_resume()->set_cluster(context.parts.cluster.value);
+    co_return co_await context.Propose(resume);
+  }
   for (;; job.Advance()) {
     const pb::LedgerCommand command = NextPurge(context);
     if (command.what_case() == pb::LedgerCommand::WHAT_NOT_SET) co_return OkStatus();

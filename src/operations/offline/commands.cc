@@ -164,6 +164,7 @@ int Recover(const FolderFlags& flags) {
                 identity.ok() ? log::Hex(*identity).c_str() : "IDENTITY");
   }
   std::fputs(place.c_str(), stdout);
+  if (plan->site.record.replaces_data) return 0;  // the notes are about data of its own
   std::fputs(
       NotesOn(flags.services, plan->stores.KeptKinds(), &frontend::OutsideData::after_going_back)
           .c_str(),
