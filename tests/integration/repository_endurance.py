@@ -182,6 +182,25 @@ def lags_under_load(data, standby, first, seconds):
         return lags, load.result()
 
 
+def switch_under_load(old, new, first, stack):
+    """Returns the seconds from the old site's last acknowledged write until all services of the new have taken one."""
+    def write():
+        last = time.monotonic()
+        with contextlib.suppress(AssertionError, OSError, *BROKEN):
+            for number in itertools.count(first):
+                add_data(old, number)
+                last = time.monotonic()
+                time.sleep(1 / LOAD_MB_S)  # it awaits nothing, but sets the rate
+        return last
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        load = pool.submit(write)
+        old.must("standby", "hand-over", "--yes")
+        new.key = old.key
+        new.must("standby", "promote")
+        Data(new, stack).write("switched")
+        return time.monotonic() - load.result()
+
+
 def lag(options):
     with Site(3) as old, Site(3) as new, contextlib.ExitStack() as stack:
         (old.folder / "key").write_text("a passphrase")
@@ -202,11 +221,18 @@ def lag(options):
         print(f"  lag beside {rate:.1f} MB and {256 * rate:.0f} keys a second: median {statistics.median(lags):.0f} s, "
               f"at most {max(lags):.0f} s")
         stack.close()
-        old.kill()
-        new.key, began = old.key, time.monotonic()
-        new.must("standby", "promote", "--yes")
-        print(f"  the promotion ends after {time.monotonic() - began:.1f} s")
-        Data(new, stack).write("afterwards")
+        began, said = time.monotonic(), standbys.must(new, "standby", "rehearse")
+        print(f"  a rehearsal takes {time.monotonic() - began:.1f} s, and says: {said.splitlines()[-1]}")
+        gap = switch_under_load(old, new, count + 2 * LOAD_MB_S * options.seconds, stack)
+        print(f"  a planned switch stops the writes for {gap:.1f} s")
+        stack.close()
+        old.must("standby", "follow", "--yes")
+        standbys.await_site(old, "standby", standbys.back_up(new, flags))
+        new.kill()
+        began = time.monotonic()
+        old.must("standby", "promote", "--yes")
+        print(f"  a forced promotion ends after {time.monotonic() - began:.1f} s")
+        Data(old, stack).write("afterwards")
         print(f"  all services have taken a write after {time.monotonic() - began:.1f} s")
 
 
