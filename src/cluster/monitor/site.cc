@@ -19,9 +19,7 @@ bool Follows(const Site& site) {
   return site.role() == Site::STANDBY || site.role() == Site::PROMOTING;
 }
 
-std::string WaitsFor(const std::string& what) {
-  return what.empty() ? "" : "; held up: " + what;
-}
+std::string WaitsFor(const std::string& what) { return what.empty() ? "" : "; held up: " + what; }
 
 // Extents arrive before their bytes. A refill that fails is a failure of the job.
 void ExcuseStandby(Findings& found) {
