@@ -116,7 +116,7 @@ class Operator(unittest.TestCase):
             self.cluster.wait_status(r"HEALTHY.*Objects +10(\.0)? KiB.*1 of 1 disk.*access key")
             wait_for(lambda: "keys_open" in [problem["code"] for problem in self.report()["problems"]], "it has a code")
             self.cairn("bucket", "quota", "bucket", "10KiB")
-            full = 'subject="the bucket bucket",member="",code="bucket_nearly_full"} 6'
+            full = 'subject="",member="",code="bucket_nearly_full"} 6'
             wait_for(lambda: full in member.get("/metrics")[1], full, explain=lambda: str(self.report()["promises"]))
             self.assertRegex(self.cairn("status", "--all", status=1),
                              r"(?s)WARNING +The bucket bucket uses 100% of its quota.*BROKEN +Buckets have room")

@@ -109,6 +109,7 @@ class FakeCluster final : public Cluster {
   ClusterData data;
   std::map<uint64_t, std::set<uint32_t>> lost;
   uint64_t id = 7, identity = 70, applied_index = 100;
+  uint32_t format = 7;
   env::Duration call_time{0};
   bool files_are_down = false, drops_holds = false, upgraded = false, stopping = false;
   bool listed_without_trash = false;           // the last time
@@ -129,6 +130,7 @@ class FakeCluster final : public Cluster {
     cairnpb::BackupPlan plan;
     plan.set_cluster(id);
     plan.set_applied_index(applied_index);
+    plan.mutable_head()->set_format_version(format);
     plan.mutable_head()->set_last_group(2);
     plan.mutable_head()->set_identity(identity);
     plan.mutable_head()->set_upgraded(upgraded);

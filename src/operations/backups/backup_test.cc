@@ -513,6 +513,9 @@ TEST_F(BackupTest, ABackupForAStandbyLeavesOutTheTrashToo) {
   cluster_.listed_without_trash = false;
   ASSERT_TRUE(BackUp().ok());
   EXPECT_TRUE(cluster_.listed_without_trash);
+  cluster_.format = 6;
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_FALSE(cluster_.listed_without_trash) << "a standby of 0.5.0 would miss it";
 }
 
 TEST_F(BackupTest, TheChoiceAmongClustersNamesGaps) {

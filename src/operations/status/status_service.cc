@@ -115,15 +115,18 @@ void AddClocksAndBackups(const cairnpb::Report& report, frontend::MetricsText* p
 // The report has a bounded number of pieces, the worst first.
 void AddPromises(const cairnpb::Report& report, frontend::MetricsText* page) {
   for (const cairnpb::Promise& promise : report.promises()) {
+    // Anybody may read the metrics, so they name no bucket, path, user or repository.
+    const bool is_public = promise.name() == "store_room" || promise.name() == "certificates";
     std::set<std::pair<std::string, std::string>> known;  // a page would add up equal series
     for (const cairnpb::Evidence& evidence : promise.evidence()) {
       const std::string member = monitor::MemberConcerned(evidence);
-      if (!known.emplace(member, evidence.subject()).second) continue;
+      const std::string subject = is_public ? evidence.subject() : "";
+      if (!known.emplace(member, subject).second) continue;
       page->Gauge("cairn_promise_state",
                   "1: kept, 2: pending, 3: at risk, 4: old evidence, 5: no evidence, 6: broken",
                   evidence.state(),
                   {{"promise", promise.name()},
-                   {"subject", evidence.subject()},
+                   {"subject", subject},
                    {"member", member},
                    {"code", evidence.code()}});
     }

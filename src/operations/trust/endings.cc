@@ -29,7 +29,9 @@ std::vector<Ending> EndingsIn(const trust::Record& record, int64_t now) {
   for (const auto& [key, each] : record.hand_made)
     all.push_back({&key, &each.common_name, each.until, false});
   std::erase_if(all, [now](const Ending& one) { return one.until + kToldAfterEndSeconds <= now; });
-  std::ranges::stable_sort(all, {}, &Ending::until);
+  // The status shows only the first few, and those that have expired must not hide the others.
+  std::ranges::stable_sort(
+      all, {}, [now](const Ending& one) { return std::pair(one.until < now, one.until); });
   return all;
 }
 
@@ -75,11 +77,10 @@ std::vector<monitor::Evidence> Endings::Judge(const trust::Record& record, int64
   }
   lives_ = std::move(lives);
   if (!found.empty()) return found;
-  found.push_back({.promise = monitor::Promise::kUserCertificates,
-                   .text = all.empty()
-                               ? "The cluster has recorded none."
-                               : "The first to end is that of " + *all.front().name + ", in " +
-                                     monitor::Span(all.front().until - now) + "."});
+  found.push_back(
+      {.promise = monitor::Promise::kUserCertificates,
+       .text = all.empty() ? "The cluster has recorded none."
+                           : "The first ends in " + monitor::Span(all.front().until - now) + "."});
   return found;
 }
 

@@ -49,6 +49,12 @@ TEST_F(EndingsTest, TheCertificateOfAnotherMachineOfTheUserHidesNothing) {
   EXPECT_NE(NotesAfter(0), "");
 }
 
+TEST_F(EndingsTest, ThoseThatHaveExpiredComeLast) {
+  record_.certificates["a"] = {"job", "ca", kStart - 60};
+  record_.certificates["k"] = {"shop", "ca", kStart + kDay};
+  EXPECT_TRUE(NotesAfter(0).starts_with("certificate_expiring"));
+}
+
 TEST_F(EndingsTest, AShortLivedCertificateThatIsRenewedInTimeHasNoNote) {
   EXPECT_EQ(NotesAfter(0), "");
   for (int64_t signed_at = 0; signed_at < 9000; signed_at += 3000) {

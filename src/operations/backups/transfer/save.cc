@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "src/cluster/version/versions.h"
 #include "src/objects/node/store_kind.h"
 #include "src/operations/backups/repository/choice.h"
 #include "src/operations/backups/repository/marks.h"
@@ -210,8 +211,10 @@ class Saving {
       made_.missing_stores.push_back(store.name());
       return OkStatus();
     }
-    // Without a recent answer, the trash is saved as well.
-    if (store.kind() == objects::kStoreName && hold_->Renew().ok()) old_trash_ = hold_->old_trash();
+    // Without a recent answer, the trash is saved as well. A standby of format 6 needs it too.
+    const bool may_trim = plan_.head().format_version() >= version::kSeventh.value;
+    if (store.kind() == objects::kStoreName && may_trim && hold_->Renew().ok())
+      old_trash_ = hold_->old_trash();
     const SavedStore* before = base_.Find(store.name());
     StoreSaver saver(
         packs_, blobs_, meter_, [this] { return Tick(); },

@@ -18,9 +18,6 @@ std::string DescribeUnpaused(const Machine& machine, std::string_view file_syste
   if (first == machine.sessions().end()) return "";
   const auto& [id, session] = *first;
   std::string text = "the file system " + Quoted(file_system) + " waits for the mount";
-  if (const auto subtree = machine.subtrees().find(session.subtree);
-      subtree != machine.subtrees().end())
-    text += " of " + Quoted(subtree->second.path);
   text += " on " + Quoted(session.host);
   if (const auto all = std::ranges::count_if(machine.sessions(), holds_up); all > 1)
     text += ", and for " + std::to_string(all - 1) + " more";
