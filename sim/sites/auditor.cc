@@ -11,7 +11,7 @@ namespace {
 
 constexpr env::Duration kBetweenReads = env::milliseconds(300);
 // While all members run. A promotion has proven its bytes, so the repository need not help.
-constexpr env::Duration kLongestUnreadable = env::seconds(12);
+constexpr env::Duration kLongestUnreadable = env::seconds(8);
 
 }  // namespace
 
@@ -57,7 +57,7 @@ env::Routine<> Auditor::ReadKeys(Store store) {
   request.set_key("k");
   request.set_range_end("l");
   Line& line = store == Store::kNamed ? named_line_ : line_;
-  while (Lasts()) {
+  while (Lasts() && !(store == Store::kNamed && site_.has_lost_store())) {
     const env::Time asked = scene_.now();
     const auto reading =
         line.Call(AnyMember(), "KV/Range", request.SerializeAsString(), env::seconds(3));
@@ -104,7 +104,7 @@ env::Routine<> Auditor::ReadObject(const Write& put) {
       co_return;
     }
     if (answer.status == 404 && put.removal != nullptr) co_return;
-    if (answer.status != 0 && History::MayLackBytes(*era_, put)) {
+    if (History::MayLackBytes(*era_, put)) {
       ++scene_.counts["objects that may lack their bytes"];
       co_return;
     }

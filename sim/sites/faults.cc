@@ -91,11 +91,7 @@ void Faults::Bring(Mishap mishap, Site& site, Machine& member) {
       return Impair(site, member,
                     OneOf(random_, {&Link::fails, &Link::fails, &Link::hangs, &Link::unmounted}));
     case Mishap::kBlind:
-      // One member at least goes on seeing it.
-      if (&member == site.members.back()) return;
-      ++scene_.counts["blind members"];
-      ++(member.link.*OneOf(random_, {&Link::fails, &Link::unmounted}));
-      return;
+      return Blind(site, member);
     case Mishap::kSlow:
       return Impair(site, member, &Link::slow);
     case Mishap::kLate:
@@ -141,8 +137,10 @@ void Faults::LoseMajority(Site& site, Machine& survivor) {
   const auto recovers = [](const Machine* member) { return member->recovers(); };
   if (site.members.size() == 1 || first == nullptr || survivor.era != site.era ||
       site.era->identity != view->identity() || std::ranges::any_of(site.members, recovers) ||
-      apply::ReadSite(first->store(), view->identity()) != site.record || random_.Chance(0.5))
+      apply::ReadSite(first->store(), view->identity()).number != site.record.number)
     return;
+  const placement::StoreRecord* const store = view->stores().Find(kNamedStore);
+  const bool loses_store = store != nullptr && !store->IsHolder(view->self());
   std::vector<Machine*> lost = site.members;
   std::erase(lost, &survivor);
   for (Machine* member : lost) {
@@ -151,13 +149,24 @@ void Faults::LoseMajority(Site& site, Machine& survivor) {
   }
   HoldDown(survivor, CrashKind::kProcess, ShortTime());
   // If the recovery refuses, the others turn up again.
-  survivor.Recover([&site, &survivor, lost](bool recovered) {
+  survivor.Recover([&site, &survivor, lost, loses_store](bool recovered) {
     if (recovered) site.members = {&survivor};
     if (recovered) survivor.link = {};
+    if (recovered && loses_store) site.lost_store_in = site.era;
     for (Machine* member : lost) {
       if (!recovered) member->Release();
     }
   });
+}
+
+// One member goes on seeing the repository.
+void Faults::Blind(Site& site, const Machine& seer) {
+  if (!blinded_.insert(&site).second) return;
+  for (Machine* member : site.members) {
+    if (member == &seer || random_.Chance(0.3)) continue;
+    ++scene_.counts["blind members"];
+    ++(member->link.*OneOf(random_, {&Link::fails, &Link::unmounted}));
+  }
 }
 
 void Faults::Impair(Site& site, Machine& member, int Link::*fault) {
@@ -174,7 +183,7 @@ void Faults::Impair(Site& site, Machine& member, int Link::*fault) {
 }
 
 env::Duration Faults::AnyTime() {
-  return env::sim::Upto(random_, env::seconds(OneOf(random_, {1, 3, 10, 30})));
+  return env::sim::Upto(random_, env::seconds(OneOf(random_, {2, 6, 12, 30})));
 }
 
 void Faults::EndAfter(env::Duration length, env::Task end) {

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 #include <map>
-#include <string>
+#include <set>
 #include <vector>
 
 #include "sim/sites/scene.h"
@@ -30,6 +30,7 @@ class Faults {
   void HoldDown(Machine& member, env::sim::CrashKind kind, env::Duration length);
   void Cut(Site& site, Machine& member);
   void LoseMajority(Site& site, Machine& survivor);
+  void Blind(Site& site, const Machine& seer);
   void Impair(Site& site, Machine& member, int Link::*fault);
   void EndAfter(env::Duration length, env::Task end);
   env::Duration ShortTime() { return env::sim::Upto(random_, env::seconds(3)); }
@@ -40,6 +41,7 @@ class Faults {
   std::vector<Fault> faults_;
   bool strikes_ = false;
   size_t count_ = 0;
+  std::set<const Site*> blinded_;
   std::map<uint64_t, env::Task> ends_;  // of those that last
   uint64_t last_end_ = 0;
 };

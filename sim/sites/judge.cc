@@ -17,8 +17,8 @@ namespace {
 using apply::SiteRecord;
 using apply::SiteRole;
 
-// For what a calm site does without the repository. It includes an election.
-constexpr env::Duration kLongestOwnStep = env::seconds(8);
+// For what a calm site does without the repository. Fencing all stores may need an election.
+constexpr env::Duration kLongestFencing = env::seconds(4), kLongestResume = env::seconds(1);
 
 std::optional<backup::BackupId> BackupOfFile(const std::string& name) {
   backup::BackupId id;
@@ -107,8 +107,7 @@ void Judge::OnRecord(Site& site, SiteRecord record) {
   if (now.role == SiteRole::kPromoting) {
     if (before.role != now.role || before.order != now.order) notes.promoting_since = scene_.now();
     notes.promotion = now;
-    if (now.phase == apply::SitePhase::kClaim && before.phase != now.phase)
-      CheckStages(site, now.candidate.backup);
+    if (now.phase == apply::SitePhase::kClaim && before.phase != now.phase) CheckClaim(site);
   }
   const bool hands_over =
       before.role == SiteRole::kHandingOver || before.role == SiteRole::kHandedOver;
@@ -118,7 +117,7 @@ void Judge::OnRecord(Site& site, SiteRecord record) {
     ++scene_.counts["promotions given up"];
   if (now.role == SiteRole::kSuperseded && before.role != now.role)
     ++scene_.counts["sites superseded"];
-  scene_.world.After({}, [this, &site] { on_change(site); });
+  scene_.world.After({}, [this, &site, before] { on_change(site, before); });
 }
 
 void Judge::OnSwitched(Machine& machine) {
@@ -240,14 +239,15 @@ void Judge::Tick() {
     }
     if (2 * site.running() <= site.members.size()) site.calm_since = now;
     Notes& notes = notes_[site.index];
-    const auto has_had_time = [&](env::Time since) {
-      return now - std::max(since, site.calm_since) > kLongestOwnStep;
+    const auto has_had_time = [&](env::Time since, env::Duration time) {
+      return now - std::max(since, site.calm_since) > time;
     };
     // The named store may live on a member that is down.
-    if (notes.is_standby && has_had_time(site.role_since) && site.running() == site.members.size())
+    if (notes.is_standby && has_had_time(site.role_since, kLongestFencing) &&
+        site.running() == site.members.size())
       notes.is_fenced = true;
     if (site.record.role == SiteRole::kHandingOver && site.record.backup.number == 0 &&
-        site.record.fence == notes.resumed_fence && has_had_time(notes.resumed_at))
+        site.record.fence == notes.resumed_fence && has_had_time(notes.resumed_at, kLongestResume))
       Check("3: resume fails before the point of no return", site, "keeps its hand-over");
   }
   scene_.world.After(env::milliseconds(100), [this] { Tick(); });
@@ -278,7 +278,13 @@ void Judge::OnAcknowledged(Write& write, const Machine& by) {
   Check(BrokenBy(writer), site, "acknowledges " + write.key() + " in " + NameOf(write.store));
 }
 
-void Judge::CheckStages(const Site& site, const apply::SiteBackup& wanted) {
+void Judge::CheckClaim(const Site& site) {
+  const apply::SiteBackup& wanted = site.record.candidate.backup;
+  Check(standby::BrokenBy({.planned = site.record.candidate.planned,
+                           .names_lacks = !site.record.lacks.empty(),
+                           .chosen = !site.record.wanted_backup.empty(),
+                           .has_bytes = !LacksBytes(site)}),
+        site, "claims backup " + std::to_string(wanted.number));
   const Backup* const backup = Find(wanted);
   if (backup == nullptr) return;
   if (const auto store = FindUnstagedStore(scene_, site, backup->manifest)) {

@@ -28,7 +28,8 @@ class Judge {
   // Whether another site has taken over from this one, which still takes writes.
   bool IsOverdue(const Site& site) const;
 
-  std::function<void(Site&)> on_change = [](Site&) {};  // of its record
+  // Of a site's record. It runs outside all processes.
+  std::function<void(Site&, const apply::SiteRecord& before)> on_change = [](auto&...) {};
 
  private:
   struct Notes {
@@ -54,7 +55,7 @@ class Judge {
   void OnRecovered(Machine& machine);
   void OnPromoted(Site& site, const mvcc::Store& first);
   void OnFileWritten(const std::string& name);
-  void CheckStages(const Site& site, const apply::SiteBackup& wanted);
+  void CheckClaim(const Site& site);
   void CheckRivals(const Site& site, const Backup& served);
   const Backup* Find(const apply::SiteBackup& wanted);
   const Era* EraOf(uint64_t identity) const;

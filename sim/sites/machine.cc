@@ -117,8 +117,8 @@ class Machine::Life {
     const env::Future<> turn = env::NextTurn(process_);
     co_await turn;
     if (!outcome.ok()) co_return outcome;
-    std::exchange(machine_.after_recovery_, nullptr)(true);
     machine_.on_recovered();
+    std::exchange(machine_.after_recovery_, nullptr)(true);
     co_return outcome;
   }
 

@@ -10,7 +10,14 @@
 
 namespace cairn::sim::sites {
 
+namespace {
+
 using OrderKind = standby::SiteOrder::Kind;
+
+// The second site must not save its own data into the repository.
+bool NeedsRepository(const Site& site) { return site.era->root().site == 0 || !site.serves(); }
+
+}  // namespace
 
 Operator::Operator(env::sim::Process& process, Scene& scene, Judge& judge)
     : process_(process), random_(process.random()), scene_(scene), judge_(judge), line_(process) {}
@@ -73,12 +80,13 @@ Operator::Step Operator::AnyStep() {
 
 // People differ in their patience.
 bool Operator::IsStuck(const Site& site) {
-  return scene_.now() - site.role_since > env::seconds(OneOf(random_, {2, 8, 15, 15}));
+  return scene_.now() - site.role_since > env::sim::Upto(random_, 4 * scene_.settings.patience);
 }
 
-const Backup* Operator::NewestBackup() const {
+const Backup* Operator::NewestBackup(const Site* of) const {
   for (size_t i = scene_.backups.size(); i-- > 0;) {
-    if (scene_.backups[i].manifest.whole()) return &scene_.backups[i];
+    const Backup& backup = scene_.backups[i];
+    if (backup.manifest.whole() && (of == nullptr || backup.era->site == of->index)) return &backup;
   }
   return nullptr;
 }
@@ -87,7 +95,7 @@ std::optional<Operator::Step> Operator::SensibleStep(const Site& site) {
   const Site& other = scene_.Other(site);
   if (site.record.follows() && site.record.role != apply::SiteRole::kPromoting)
     return StepOfStandby(site);
-  if (!site.has_repository && (!site.serves() || site.era->origin != Era::Origin::kFounded))
+  if ((!site.has_repository && NeedsRepository(site)) || (site.serves() && site.has_lost_store()))
     return Step{&site, Verb::kRepair};
   if (site.serves()) return StepOfServing(site);
   if (!site.record.follows() && site.record.successor != 0) {
@@ -108,8 +116,9 @@ std::optional<Operator::Step> Operator::StepOfServing(const Site& site) {
     if (judge_.IsOverdue(site) && (mood == Mood::kSwitches && random_.Chance(0.97))) return {};
     const bool yields = judge_.IsOverdue(site) ||
                         (!judge_.IsOverdue(other) && (site.index == 1 || !site.has_repository));
-    if (!yields) return std::nullopt;
-    return Step{&site, Verb::kFollow, other.era->identity};
+    const Backup* const newest = NewestBackup(&other);
+    if (!yields || newest == nullptr) return std::nullopt;
+    return Step{&site, Verb::kFollow, newest->manifest.identity};
   }
   if (mood == Mood::kMends || other.record.source == 0) return std::nullopt;
   if (random_.Chance(0.1)) return Step{&site, Verb::kBackUp};
@@ -119,7 +128,7 @@ std::optional<Operator::Step> Operator::StepOfServing(const Site& site) {
 
 std::optional<Operator::Step> Operator::StepOfStandby(const Site& site) {
   const Site& other = scene_.Other(site);
-  const Backup* const newest = NewestBackup();
+  const Backup* const newest = NewestBackup(nullptr);
   if (!site.has_repository) return Step{&site, Verb::kRepair};
   const bool lost = site.record.source == 0 || !site.record.refusal.empty();
   if (lost && newest != nullptr && random_.Chance(0.3))
@@ -129,7 +138,9 @@ std::optional<Operator::Step> Operator::StepOfStandby(const Site& site) {
   if (mood == Mood::kSwitches) {
     if (random_.Chance(0.25 * scene_.settings.forces)) return Step{&site, Verb::kForce};
     if (random_.Chance(0.07)) return Step{&site, Verb::kRehearse};
-    if (other.running() > 0 && !other.record.follows()) return std::nullopt;
+    // A site that is down may come back.
+    if (!other.record.follows() && (other.running() > 0 || random_.Chance(0.7)))
+      return std::nullopt;
   } else if (other.serves()) {
     return std::nullopt;
   }
@@ -146,19 +157,13 @@ std::optional<Operator::Step> Operator::StepOfStandby(const Site& site) {
 env::Routine<> Operator::Take(Step step) {
   const Site& site = *step.site;
   standby::SiteOrder order;
-  const std::map<std::string, std::string> repository = {{"backup-repository", kRepository}};
   if (step.verb == Verb::kFollow) {
     co_await Follow(step);
   } else if (step.verb == Verb::kBackUp) {
     // A standby's own backup would mix two histories.
     if (site.has_repository && site.serves()) AnyOf(random_, site.members)->SaveByHand();
   } else if (step.verb == Verb::kRepair) {
-    if (site.era->origin == Era::Origin::kFounded && site.serves()) co_return;
-    co_await Set(site, repository);
-    if (site.era->origin != Era::Origin::kRecovered || !site.serves()) co_return;
-    const auto resuming =
-        line_.Call(AnyMember(site), objects::calls::kResume.path, "", env::seconds(3));
-    co_await resuming;
+    co_await Repair(site);
   } else {
     order.kind = step.verb == Verb::kHandOver   ? OrderKind::kHandOver
                  : step.verb == Verb::kResume   ? OrderKind::kResume
@@ -168,6 +173,22 @@ env::Routine<> Operator::Take(Step step) {
     if (step.verb == Verb::kForce) order.wanted_backup = step.backup;
     co_await Order(site, order);
   }
+}
+
+// As docs/operating/recovery.md says. The repository comes last, because it shows that this is done.
+env::Routine<> Operator::Repair(const Site& site) {
+  if (site.has_lost_store()) {
+    cairnpb::StoreRequest store;
+    store.set_name(kNamedStore);
+    co_await line_.Ask(AnyMember(site), frontend::kRemoveStoreCall, store);
+  }
+  if (site.era->origin == Era::Origin::kRecovered && site.serves()) {
+    const auto resuming =
+        line_.Call(AnyMember(site), objects::calls::kResume.path, "", env::seconds(3));
+    co_await resuming;
+  }
+  const std::map<std::string, std::string> repository = {{"backup-repository", kRepository}};
+  if (NeedsRepository(site)) co_await Set(site, repository);
 }
 
 env::Routine<> Operator::Follow(const Step& step) {

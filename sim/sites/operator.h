@@ -55,10 +55,12 @@ class Operator {
   std::optional<Step> SensibleStep(const Site& site);
   std::optional<Step> StepOfServing(const Site& site);
   std::optional<Step> StepOfStandby(const Site& site);
-  const Backup* NewestBackup() const;
+  // Of the whole ones. Null: of any site.
+  const Backup* NewestBackup(const Site* of) const;
   bool IsStuck(const Site& site);
 
   env::Routine<> Take(Step step);
+  env::Routine<> Repair(const Site& site);
   env::Routine<> Follow(const Step& step);
   env::Routine<bool> Order(const Site& site, standby::SiteOrder order);
   env::Routine<bool> Set(const Site& site, std::map<std::string, std::string> values);

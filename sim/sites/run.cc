@@ -119,8 +119,13 @@ class SitesRun {
         routines.emplace_back(KeepWriting(process, scene_, judge_, site, store)).Start();
     }
     for (Operator& each : people_->operators) routines.emplace_back(each.Work()).Start();
-    judge_.on_change = [this, &process](Site& site) {
-      if (random_.Chance(scene_.settings.faults_at_changes)) faults_.Strike(site);
+    judge_.on_change = [this, &process](Site& site, const apply::SiteRecord& before) {
+      const auto enters = [](uint32_t hot, auto old, auto now) {
+        return now != old && (hot >> static_cast<int>(now) & 1) != 0;
+      };
+      const bool hot = enters(scene_.settings.hot_roles, before.role, site.record.role) ||
+                       enters(scene_.settings.hot_phases, before.phase, site.record.phase);
+      if (hot && random_.Chance(0.7)) faults_.Strike(site);
       if (random_.Chance(scene_.settings.orders_at_changes))
         process.Post([&woken = AnyOf(random_, people_->operators)] { woken.Wake(); });
     };
@@ -159,6 +164,11 @@ class SitesRun {
 
   // That site has acknowledged a write lately, and the other has refused all.
   bool HasOneWriter() const {
+    // The first site has lost bytes before it had a whole backup, so the second has nothing to follow.
+    const auto is_whole = [](const Backup& backup) { return backup.manifest.whole(); };
+    const Era& first = *scene_.sites[0].era;
+    if (first.origin == Era::Origin::kRecovered && std::ranges::none_of(scene_.backups, is_whole))
+      return true;
     const Site* writer = nullptr;
     for (const Site& site : scene_.sites) {
       const bool changes = site.record.order != 0 && !site.record.rehearses;

@@ -27,10 +27,17 @@ struct Site {
     });
   }
 
+  // Whether it lists a named store whose only copy was on a member that is gone.
+  bool has_lost_store() const {
+    const member::HostView* const view = era == lost_store_in ? members.front()->view() : nullptr;
+    return view != nullptr && view->stores().Find(kNamedStore) != nullptr;
+  }
+
   size_t index = 0;
   std::string name;
   std::vector<Machine*> members;  // without those that are lost for good
   Era* era = nullptr;
+  const Era* lost_store_in = nullptr;
   apply::SiteRecord record;     // the newest that a member of `era` has applied
   env::Time role_since;         // or since its present order began
   bool has_repository = false;  // in its settings, and a recovery has not paused those

@@ -38,14 +38,17 @@ struct Settings {
 
   bool remembers_missing_names = false;
   bool has_locks = true;
-  env::Duration latency{0};  // of the repository, at most
+  env::Duration latency{0};     // of the repository, at most
+  env::Duration write_time{0};  // the same, until a new file appears
   std::vector<Mishap> mishaps;
 
-  double mistakes = 0;  // the part of all orders that are random
-  double forces = 0;    // the part of all switches that are not planned
-  // The chance that a change of a site's record brings a fault, or an order, at once. The steps of a
-  // switch are short, so few would meet one otherwise.
-  double faults_at_changes = 0, orders_at_changes = 0;
+  double mistakes = 0;        // the part of all orders that are random
+  double forces = 0;          // the part of all switches that are not planned
+  env::Duration patience{0};  // after about this time, an operator takes an order back
+  // The steps of a switch are short, so few would meet a fault or an order by chance. A site that
+  // enters one of these roles or phases usually gets a fault. They have a bit each.
+  uint32_t hot_roles = 0, hot_phases = 0;
+  double orders_at_changes = 0;  // the chance that a change of a record wakes an operator
 };
 
 }  // namespace cairn::sim::sites

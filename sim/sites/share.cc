@@ -46,7 +46,7 @@ class Share::Mounted final : public env::ForwardingFileSystem, public env::BulkF
   Status Rename(const std::string& from, const std::string& to) override {
     if (!IsShared(to)) return inner().Rename(from, to);
     if (link_.late > 0 && process_.alive() && share_.random_.Chance(0.3)) return Postpone(from, to);
-    if (Status s = Change(to); !s.ok()) return s;
+    if (Status s = Change(to, share_.settings_.write_time); !s.ok()) return s;
     if (Status s = share_.files().Rename(from, to); !s.ok()) return s;
     share_.OnWritten(to);
     return OkStatus();
@@ -84,11 +84,10 @@ class Share::Mounted final : public env::ForwardingFileSystem, public env::BulkF
 
  private:
   // Takes the time of one request.
-  Status Reach() {
+  Status Reach(env::Duration most) {
     env::Fiber* const fiber = env::Fiber::current;
     CHECK(fiber != nullptr, "a loop waits for the repository");
-    env::Duration most = share_.settings_.latency;
-    if (link_.slow > 0) most = env::milliseconds(400);
+    most += share_.settings_.latency + env::milliseconds(link_.slow > 0 ? 400 : 0);
     if (link_.hangs > 0) most = env::seconds(20);
     const bool hung = link_.hangs > 0;
     const env::Time end = fiber->Now() + env::sim::Upto(share_.random_, most);
@@ -99,8 +98,8 @@ class Share::Mounted final : public env::ForwardingFileSystem, public env::BulkF
     return link_.fails + link_.hangs > 0 || !process_.alive() ? ShareFails() : OkStatus();
   }
 
-  Status Change(const std::string& path) {
-    if (Status s = Reach(); !s.ok()) return s;
+  Status Change(const std::string& path, env::Duration most = {}) {
+    if (Status s = Reach(most); !s.ok()) return s;
     if (link_.unmounted > 0) return {StatusCode::kPermissionDenied, path + ": permission denied"};
     for (std::string at = path; at != "/"; at = env::ParentOf(at)) missing_.erase(at);
     return OkStatus();
@@ -108,7 +107,7 @@ class Share::Mounted final : public env::ForwardingFileSystem, public env::BulkF
 
   // A client of NFS remembers a missing name until it lists the folder.
   Status LookUp(const std::string& path) {
-    if (Status s = Reach(); !s.ok()) return s;
+    if (Status s = Reach({}); !s.ok()) return s;
     std::string absent = link_.unmounted > 0 ? path : "";
     for (std::string at = path; at != "/" && link_.unmounted == 0; at = env::ParentOf(at)) {
       const bool exists = share_.files().Exists(at);

@@ -1,6 +1,7 @@
 #include "sim/sites/stages.h"
 
 #include "proto/cairn/backup.pb.h"
+#include "src/objects/ledger/ledger.h"
 #include "src/objects/node/store_kind.h"
 #include "src/operations/sites/stage.h"
 #include "src/store/mvcc/files/files_home.h"
@@ -46,6 +47,18 @@ std::optional<std::string> FindUnstagedStore(Scene& scene, const Site& site,
     if (2 * staged <= holders) return saved.name;
   }
   return std::nullopt;
+}
+
+bool LacksBytes(const Site& site) {
+  for (const Machine* member : site.members) {
+    member::HostView* const view = member->view();
+    const placement::StoreRecord* const store =
+        view != nullptr ? view->stores().Find(objects::kStoreName) : nullptr;
+    member::StoreCopy* const files = store != nullptr ? view->Find(store->group) : nullptr;
+    if (files == nullptr) return false;
+    if (objects::ReadLedgerState(files->store()).extents(0) == 0) return false;
+  }
+  return true;
 }
 
 }  // namespace cairn::sim::sites

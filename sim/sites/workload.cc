@@ -21,7 +21,7 @@ constexpr base::MutationInfo kMutations[] = {
 Settings SettingsOf(const RunOptions& options) {
   Random random(options.seed ^ 0x7369746573);
   Settings settings;
-  settings.second_members = OneOf<size_t>(random, {1, 3});
+  settings.second_members = OneOf<size_t>(random, {1, 3, 3});
   settings.backup_every_seconds = OneOf(random, {2, 3, 5, 20});
   settings.prunes = random.Chance(0.3);
   settings.named_copies = OneOf<uint32_t>(random, {1, 3});
@@ -30,13 +30,20 @@ Settings SettingsOf(const RunOptions& options) {
   settings.second_has_own_setting = random.Chance(0.5);
   settings.remembers_missing_names = random.Chance(0.5);
   settings.has_locks = random.Chance(0.4);
-  settings.latency = env::milliseconds(OneOf(random, {0, 1, 5, 20}));
+  settings.latency = env::milliseconds(OneOf(random, {0, 0, 2, 10}));
+  settings.write_time = env::milliseconds(OneOf(random, {0, 20, 300}));
   for (size_t i = 0; i < kMishapNames.size(); ++i) {
-    if (random.Chance(0.3)) settings.mishaps.push_back(static_cast<Mishap>(i));
+    const auto mishap = static_cast<Mishap>(i);
+    const bool common =
+        mishap == Mishap::kAway || mishap == Mishap::kMajorityLost || mishap == Mishap::kRot;
+    if (random.Chance(common ? 0.4 : 0.25)) settings.mishaps.push_back(mishap);
   }
   settings.mistakes = OneOf(random, {0.0, 0.1, 0.3});
-  settings.forces = OneOf(random, {0.0, 0.2, 0.6});
-  settings.faults_at_changes = OneOf(random, {0.0, 0.03, 0.1});
+  settings.forces = OneOf(random, {0.1, 0.3, 0.7});
+  settings.patience = env::seconds(OneOf(random, {1, 4, 10}));
+  for (uint32_t* hot : {&settings.hot_roles, &settings.hot_phases}) {
+    for (int bit = 0; bit < 8; ++bit) *hot |= random.Chance(0.25) ? 1u << bit : 0;
+  }
   settings.orders_at_changes = OneOf(random, {0.0, 0.3, 0.9});
   return settings;
 }
@@ -44,8 +51,8 @@ Settings SettingsOf(const RunOptions& options) {
 // The other simulators test Raft on bad links and disks. Here that would only cost time.
 void Adapt(RunOptions* o) {
   Random random(o->seed ^ 0x73697465);
-  o->members = OneOf<size_t>(random, {1, 3});
-  o->safety_phase = env::seconds(random.Between(30, 60));
+  o->members = OneOf<size_t>(random, {1, 3, 3});
+  o->safety_phase = env::seconds(random.Between(20, 45));
   o->heartbeat = env::milliseconds(200);
   o->election = env::seconds(1);
   o->world = {};
@@ -55,7 +62,7 @@ void Adapt(RunOptions* o) {
   o->pre_vote = o->check_quorum = true;
   o->fault_gap_max = env::seconds(OneOf(random, {6, 12, 25}));
   for (int i = 0; i < kFaults; ++i)
-    o->fault_on[i] = i <= static_cast<int>(Fault::kIsolate) && random.Chance(0.3);
+    o->fault_on[i] = i <= static_cast<int>(Fault::kIsolate) && random.Chance(0.2);
   if (!o->AnyFault()) o->fault_on[static_cast<int>(Fault::kKill)] = true;
 }
 
