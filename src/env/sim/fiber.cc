@@ -2,13 +2,17 @@
 
 #include <utility>
 
-// Null unless AddressSanitizer runs, which must know the stack in use.
+// The sanitizers must know the stack in use. Without them, these are null.
 extern "C" {
 // NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming)
 [[gnu::weak]] void __sanitizer_start_switch_fiber(void** fake_stack, const void* bottom,
                                                   size_t bytes);
 [[gnu::weak]] void __sanitizer_finish_switch_fiber(void* fake_stack, const void** old_bottom,
                                                    size_t* old_bytes);
+[[gnu::weak]] void* __tsan_get_current_fiber();
+[[gnu::weak]] void* __tsan_create_fiber(unsigned flags);
+[[gnu::weak]] void __tsan_destroy_fiber(void* fiber);
+[[gnu::weak]] void __tsan_switch_to_fiber(void* fiber, unsigned flags);
 // NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming)
 }
 
@@ -25,31 +29,42 @@ SimFiber::SimFiber(Process& process, Task wants_to_run)
       memory_(std::make_unique_for_overwrite<char[]>(kFiberStackBytes)) {
   own_.bottom = memory_.get();
   own_.bytes = kFiberStackBytes;
+  if (__tsan_create_fiber != nullptr) own_.tsan = __tsan_create_fiber(0);
+  CHECK(getcontext(&own_.context) == 0);
+  own_.context.uc_stack = {.ss_sp = memory_.get(), .ss_flags = 0, .ss_size = kFiberStackBytes};
+  makecontext(&own_.context, Main, 0);
 }
 
 SimFiber::~SimFiber() {
   ends_ = true;
-  if (job_ != nullptr) Run(*job_);
+  if (job_ != nullptr) Enter();
+  Enter();
+  if (own_.tsan != nullptr) __tsan_destroy_fiber(own_.tsan);
 }
 
 bool SimFiber::Run(Task& job) {
-  if (std::exchange(job_, &job) == nullptr) {
-    CHECK(getcontext(&own_.context) == 0);
-    own_.context.uc_stack = {.ss_sp = memory_.get(), .ss_flags = 0, .ss_size = kFiberStackBytes};
-    makecontext(&own_.context, Main, 0);
-  }
-  Fiber* const outer = std::exchange(current, this);
-  Jump(caller_, own_, /*returns=*/true);
-  current = outer;
+  job_ = &job;
+  Enter();
   return job_ == nullptr;
 }
 
+void SimFiber::Enter() {
+  if (own_.tsan != nullptr) caller_.tsan = __tsan_get_current_fiber();
+  Fiber* const outer = std::exchange(current, this);
+  Jump(caller_, own_, /*returns=*/true);
+  current = outer;
+}
+
+// It ends when it is entered without a job.
 void SimFiber::Main() {
   SimFiber& fiber = *static_cast<SimFiber*>(current);
   if (__sanitizer_finish_switch_fiber != nullptr)
     __sanitizer_finish_switch_fiber(nullptr, &fiber.caller_.bottom, &fiber.caller_.bytes);
-  (*fiber.job_)();
-  fiber.job_ = nullptr;
+  while (fiber.job_ != nullptr) {
+    (*fiber.job_)();
+    fiber.job_ = nullptr;
+    Jump(fiber.own_, fiber.caller_, /*returns=*/true);
+  }
   Jump(fiber.own_, fiber.caller_, /*returns=*/false);
 }
 
@@ -57,6 +72,7 @@ void SimFiber::Jump(Stack& from, const Stack& to, bool returns) {
   void* fake_stack = nullptr;
   if (__sanitizer_start_switch_fiber != nullptr)
     __sanitizer_start_switch_fiber(returns ? &fake_stack : nullptr, to.bottom, to.bytes);
+  if (to.tsan != nullptr) __tsan_switch_to_fiber(to.tsan, 0);
   CHECK(swapcontext(&from.context, &to.context) == 0);
   if (__sanitizer_finish_switch_fiber != nullptr)
     __sanitizer_finish_switch_fiber(fake_stack, nullptr, nullptr);

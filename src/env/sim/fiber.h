@@ -35,10 +35,12 @@ class SimFiber final : public Fiber {
     ucontext_t context{};
     const void* bottom = nullptr;
     size_t bytes = 0;
+    void* tsan = nullptr;
   };
 
   static void Main();
   static void Jump(Stack& from, const Stack& to, bool returns);
+  void Enter();
   void Wake();
 
   Process& process_;
