@@ -103,7 +103,8 @@ void Faults::Bring(Mishap mishap, Site& site, Machine& member) {
       const std::string folder = OneOf(random_, {"data", "data", "backups", "sites"});
       if (random_.Chance(0.3)) return share.RotOldFile(folder);
       share.RotNewFiles(folder, +1);
-      return EndAfter(ShortTime(), [&share, folder] { share.RotNewFiles(folder, -1); });
+      return EndAfter(folder == "data" ? AnyTime() : ShortTime(),
+                      [&share, folder] { share.RotNewFiles(folder, -1); });
   }
 }
 

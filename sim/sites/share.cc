@@ -158,7 +158,10 @@ void Share::OnWritten(const std::string& path) {
   written_.push_back(name);
   rotten_.erase(name);
   on_written(name);
-  if (rotting_[name.substr(0, name.find('/'))] > 0 && random_.Chance(0.5)) Rot(name);
+  // Of packs, rather the large ones. Otherwise few would have rotten bytes in sound records.
+  const double chance =
+      name.starts_with("data/") ? static_cast<double>(disk().FileBytes(path)) / 30'000 : 0.5;
+  if (rotting_[name.substr(0, name.find('/'))] > 0 && random_.Chance(chance)) Rot(name);
 }
 
 void Share::RotOldFile(const std::string& folder) {
