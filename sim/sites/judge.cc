@@ -230,7 +230,9 @@ void Judge::Tick() {
     for (const Machine* member : site.members) {
       const env::sim::Process* const process = member->host().process();
       const bool runs = member->view() != nullptr && member->era == site.era;
-      if (member->cuts > 0 || (process != nullptr && (process->paused() || !runs)))
+      // A store that had no majority can get its fence only after its member is back.
+      const bool began = !std::exchange(ran_[member], runs) && runs;
+      if (began || member->cuts > 0 || (process != nullptr && (process->paused() || !runs)))
         site.calm_since = now;
       if (!runs || !HasRepository(*member->view()) || !member->link.is_sound() ||
           !scene_.share.KeepsMarks())

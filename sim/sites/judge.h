@@ -66,6 +66,7 @@ class Judge {
   std::array<Notes, 2> notes_;
   std::vector<Takeover> takeovers_;
   std::map<const Machine*, LogIndex> applied_;
+  std::map<const Machine*, bool> ran_;                 // at the last tick
   std::map<const Machine*, env::Time> reaches_since_;  // the repository
 };
 
