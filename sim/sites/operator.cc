@@ -147,8 +147,11 @@ std::optional<Operator::Step> Operator::StepOfStandby(const Site& site) {
   if (other.record.role == apply::SiteRole::kPromoting) return std::nullopt;
   if (!site.record.replaces_data) return Step{&site, Verb::kResume};
   Step force{&site, Verb::kForce};
-  if (lost && newest != nullptr && random_.Chance(0.3))
-    force.backup = std::to_string(newest->manifest.id.number);
+  // The newest backup may be rotten.
+  if (lost && newest != nullptr && random_.Chance(0.3)) {
+    const Backup& chosen = random_.Chance(0.5) ? *newest : AnyOf(random_, scene_.backups);
+    force.backup = std::to_string(chosen.manifest.id.number);
+  }
   return force;
 }
 

@@ -2,6 +2,7 @@
 """A standby follows a site's backups, and takes over (docs/operating/standby.md). repository_endurance.py has longer
 trials."""
 
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -177,13 +178,21 @@ class Standbys(unittest.TestCase):
         pack.write_bytes(sound[:500_000] + b"damage" + sound[500_006:])
         site.members[0].start()
         self.refuses(site, ["promote"], "(?s)damaged.*still a standby")
-        self.assertIn("This cluster takes writes", must(first, "standby", "resume"))
+        elsewhere = [f"--repository={first.folder}/elsewhere"]
+        back_up(first, elsewhere)
+        use_repository(first, elsewhere)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            resumed = pool.submit(must, first, "standby", "resume")
+            wait_for(lambda: "of this switch" in first.cairn("status", "--json").stdout, "it misses its repository")
+            use_repository(first, flags)
+            self.assertIn("This cluster takes writes", resumed.result())
         pack.write_bytes(sound)
         must(first, "standby", "hand-over", "--yes")
         self.assertIn("no write is lost", must(site, "standby", "promote"))
         site.wait_serving()
         self.assertTrue(site.client().read("bucket/late") == late)
         self.assertNotIn("7h", must(site, "settings", "ls"))
+        self.refuses(site, ["follow", "--yes"], "follow itself")
 
     def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
         flags = self.bucket_for_backups()

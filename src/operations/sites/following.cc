@@ -126,8 +126,9 @@ Status SiteJob::Fetch(const backup::Manifest& manifest) {
   if (!view_.has_files) return OkStatus();
   const Result<FilesView> files = member_.ReadFilesView(*cluster_);
   if (!files.ok()) return files.status();
-  const Status fetched =
-      files->lacking == 0 ? OkStatus() : FetchBytes(*cluster_, *repository_, manifest);
+  // The ledger still counts the copies on a disk that has just gone. So a proof must ask the disks.
+  const bool has_all = files->lacking == 0 && view_.site.phase == apply::SitePhase::kNone;
+  const Status fetched = has_all ? OkStatus() : FetchBytes(*cluster_, *repository_, manifest);
   if (!fetched.ok() && fetched.code() != StatusCode::kDataLoss) return fetched;
   (void)Unpin(kNobody, manifest);  // the next pass tries again
   return fetched;

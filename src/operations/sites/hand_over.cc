@@ -63,11 +63,9 @@ Result<backup::Manifest> SiteJob::SaveWhole() {
 // After the switch, the object store is frozen until the file systems have claimed their bytes.
 Status SiteJob::Settle() {
   if (view_.has_files) {
-    const Result<FilesView> files = member_.ReadFilesView(*cluster_);
-    if (!files.ok()) return files.status();
-    const Status refilled =
-        files->lacking == 0 ? OkStatus() : backup::Refill(*cluster_, *repository_, {}).status();
-    if (!refilled.ok()) return refilled;
+    const backup::RefillOptions options{.first =
+                                            Load(view_.site.backup).ok() ? &manifest_ : nullptr};
+    if (Status s = backup::Refill(*cluster_, *repository_, options).status(); !s.ok()) return s;
     const Status resumed = cluster_->Call(objects::calls::kResume.path, "").status();
     if (!resumed.ok()) return resumed;
   }

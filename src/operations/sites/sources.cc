@@ -60,6 +60,14 @@ Result<Source> ChooseSource(const backup::Repository& repository, const apply::S
   }
   Sources sources;
   if (Status s = sources.Refresh(repository, {.source = source.identity}); !s.ok()) return s;
+  // After a switch, an operator may well give `follow` to the wrong one of the two sites.
+  const bool has_own_data =
+      site.follows() ? !site.replaces_data : site.role == apply::SiteRole::kActive;
+  if (has_own_data && sources.last() == site.owner) {
+    return Status(StatusCode::kFailedPrecondition,
+                  "this cluster has taken the repository over, so it would follow itself; run "
+                  "`cairn standby follow` on the other site");
+  }
   for (const uint64_t identity : identities) {
     if (!sources.Has(identity)) source.others.push_back(identity);
   }
