@@ -192,7 +192,7 @@ class Standbys(unittest.TestCase):
         site.wait_serving()
         self.assertTrue(site.client().read("bucket/late") == late)
         self.assertNotIn("7h", must(site, "settings", "ls"))
-        self.refuses(site, ["follow", "--yes"], "follow itself")
+        self.refuses(site, ["follow", "--yes", identity], "follow itself")
 
     def test_two_standbys_follow_in_s3_and_take_over_in_turn(self):
         flags = self.bucket_for_backups()
