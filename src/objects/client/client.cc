@@ -116,9 +116,11 @@ std::unique_ptr<Client> Client::Create(env::Executor& data, env::Executor& store
 }
 
 void Client::Inspect(std::string question, Done<std::string> done) {
-  ReadStore([question = std::move(question)](
-                mvcc::Store& store) { return AnswerInspection(store, question); },
-            std::move(done));
+  auto inspect = [question = std::move(question)](mvcc::Store& store) -> Result<std::string> {
+    if (Status s = CheckServesObjects(store); !s.ok()) return s;
+    return AnswerInspection(store, question);
+  };
+  ReadStore(std::move(inspect), std::move(done));
 }
 
 }  // namespace cairn::objects

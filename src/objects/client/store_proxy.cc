@@ -45,12 +45,6 @@ bool StatesDiffer(const mvcc::Store& store) {
   return alarm::Alarms(store).IsRaised(alarm::Type::kCorrupt);
 }
 
-// Its records may be between two backups, and their bytes may not be here yet.
-Status IsStandby() {
-  return {StatusCode::kFailedPrecondition, Reason::kOther,
-          "this cluster serves no objects, because it is a standby; see `cairn status`"};
-}
-
 Status NoRoomOnDisks() {
   return {StatusCode::kResourceExhausted, Reason::kNoSpace,
           "the members' disks are nearly full; see docs/operating/capacity.md"};
@@ -81,6 +75,12 @@ void AnswerEmptied(const EmptiedWrites& emptied, std::string& answer) {
 }
 
 }  // namespace
+
+Status CheckServesObjects(const mvcc::Store& files) {
+  if (!files.System(follow::kRecord)) return OkStatus();
+  return {StatusCode::kFailedPrecondition, Reason::kOther,
+          "this cluster serves no objects, because it is a standby; see `cairn status`"};
+}
 
 StoreProxy::StoreProxy(env::Executor& executor, const ClientOptions& options, Return give_back)
     : executor_(executor),
@@ -182,12 +182,14 @@ void StoreProxy::Start(StoreCalls calls) {
   const uint64_t ticket = Park(std::move(calls));
   group_->replica.ReadIndex(deadline, group_->lifetime.Guard([this, ticket](Status status) {
     if (status.ok() && StatesDiffer(group_->store)) status = apply::CorruptCluster();
-    if (status.ok() && group_->store.System(follow::kRecord)) status = IsStandby();
+    const Status served = status.ok() ? CheckServesObjects(group_->store) : status;
     for (Call& call : Unpark(ticket)) {
-      if (status.ok()) {
+      // The data nodes of a standby need their roster and their permits.
+      const Status& own = std::holds_alternative<StoreCall::Read>(call->request) ? served : status;
+      if (own.ok()) {
         group_->fresh.push_back(std::move(call));
       } else {
-        End(std::move(call), status);
+        End(std::move(call), own);
       }
     }
     work_.Request();

@@ -45,6 +45,9 @@ struct StoreCall {
 };
 using StoreCalls = std::vector<std::unique_ptr<StoreCall>>;
 
+// A standby's records may be between two backups, and their bytes may not be here yet.
+Status CheckServesObjects(const mvcc::Store& files);
+
 class StoreProxy {
  public:
   // Runs at most once a turn, with the calls that have ended, and the value for Client::serves.

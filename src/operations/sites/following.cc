@@ -129,6 +129,8 @@ Status SiteJob::Fetch(const backup::Manifest& manifest) {
   // The ledger still counts the copies on a disk that has just gone. So a proof must ask the disks.
   const bool has_all = files->lacking == 0 && view_.site.phase == apply::SitePhase::kNone;
   const Status fetched = has_all ? OkStatus() : FetchBytes(*cluster_, *repository_, manifest);
+  // The refill has tried for a minute by then, so that is no longer a matter of a moment.
+  if (fetched.code() == StatusCode::kAborted) return {StatusCode::kUnavailable, fetched.message()};
   if (!fetched.ok() && fetched.code() != StatusCode::kDataLoss) return fetched;
   (void)Unpin(kNobody, manifest);  // the next pass tries again
   return fetched;
