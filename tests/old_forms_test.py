@@ -34,6 +34,7 @@ RULES = [
         "src/operations/backups/transfer/": "blocking code, which has no loop that could take a result",
         "src/operations/backups/wiring/await_loop.h": "lets such code wait for a loop",
         "src/operations/imports/s3/pass.cc": "see backup/transfer",
+        "src/operations/sites/followed_bytes.cc": "see backup/transfer",
     }),
     Rule(r"\bSetFrameHandler\(", "a new call between members is a transport::Endpoint; name its owner here",
          "host.SetFrameHandler(1, 2, handler);", {

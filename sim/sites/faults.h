@@ -16,7 +16,7 @@ class Faults {
 
   void Start();
   // Brings one now, unless they have been stopped. It prefers this site.
-  void Strike(Site& site);
+  void Strike(Site& preferred);
   // Ends all faults, except for the rot and for members that never reach the repository.
   void Stop();
   void HealAll();

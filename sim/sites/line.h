@@ -17,7 +17,7 @@ namespace cairn::sim::sites {
 class Line {
  public:
   // Calls on keys go to the store that they name. Others go to the default store.
-  Line(env::sim::Process& process, Store store = Store::kDefault);
+  explicit Line(env::sim::Process& process, Store store = Store::kDefault);
 
   env::Future<Result<std::string>> Call(const Machine& to, const std::string& method,
                                         const std::string& request, env::Duration timeout);

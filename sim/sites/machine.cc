@@ -174,8 +174,9 @@ class Machine::Life {
     auto server = server::Server::Start(
         env, *network_, {&loops_}, *std::move(config), names_, *monitor_, [] {}, restart, removed,
         [] {});
-    if (server.ok()) server_ = *std::move(server);
-    return server.status();
+    if (!server.ok()) return server.status();
+    server_ = *std::move(server);
+    return OkStatus();
   }
 
   Machine& machine_;

@@ -188,7 +188,7 @@ env::Routine<> Operator::Repair(const Site& site) {
   if (site.era->origin == Era::Origin::kRecovered && site.serves()) {
     const auto resuming =
         line_.Call(AnyMember(site), objects::calls::kResume.path, "", env::seconds(3));
-    co_await resuming;
+    [[maybe_unused]] const auto resumed = co_await resuming;  // the next repair tries again
   }
   const std::map<std::string, std::string> repository = {{"backup-repository", kRepository}};
   if (NeedsRepository(site)) co_await Set(site, repository);
@@ -228,8 +228,9 @@ env::Routine<bool> Operator::Order(const Site& site, standby::SiteOrder order) {
                            {"failure", state.ok() ? state->failure : ""}});
   if (!state.ok()) co_return false;
   judge_.OnOrderAnswered(site, order, state->site);
-  if (!state->refusal.empty()) ++scene_.counts["refused orders"];
-  co_return state->refusal.empty();
+  const bool obeyed = state->refusal.empty();
+  if (!obeyed) ++scene_.counts["refused orders"];
+  co_return obeyed;
 }
 
 env::Routine<bool> Operator::Set(const Site& site, std::map<std::string, std::string> values) {

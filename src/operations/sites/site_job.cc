@@ -21,8 +21,9 @@ constexpr env::Duration kWaitForStragglers = env::seconds(5);
 
 template <class T>
 Status Keep(Result<T> result, T* to) {
-  if (result.ok()) *to = *std::move(result);
-  return result.status();
+  if (!result.ok()) return result.status();
+  *to = *std::move(result);
+  return OkStatus();
 }
 
 // A failure is noted in the record. If that counted as news, the member would retry without a pause.

@@ -157,7 +157,7 @@ TEST(RestartWatchTest, OnlyALastingFaultBreaksThePromise) {
     return faults-- > 0 ? std::optional(status::StartFault{"no key"}) : std::nullopt;
   };
   process.Post([&] {
-    watch.emplace(process.env().executor, "m1", trial, [](auto done) { done({}); });
+    watch.emplace(process.env().executor, "m1", trial, [](const auto& done) { done({}); });
     process.OnDeath([&] { watch.reset(); });
   });
   const auto seconds_broken = [&] {
