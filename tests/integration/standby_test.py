@@ -28,7 +28,7 @@ sys.path.append(str(TESTS))
 
 from lives.plan import Move, Plan, Shape
 
-SHAPE = Shape(members=1, data_nodes=1, disks=3, zones=0, connection_loops=0, group_loops=3, repair_after="10m",
+SHAPE = Shape(members=1, data_nodes=2, disks=1, zones=0, connection_loops=0, group_loops=3, repair_after="10m",
               tls=True, users=True, encrypted=True, scheduled_backups=False, short_log=False, leader_lease=False,
               followers=False)
 
