@@ -16,6 +16,7 @@ import unittest
 import mounts
 import needs
 from cluster import BINARY, run_cairn, wait_for
+from data_nodes import GrowingCluster
 from s3_cluster import S3Cluster, aws_environment
 from standbys import await_site, back_up, must, use_repository
 
@@ -135,6 +136,15 @@ class Standbys(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done)
         site.members[0].start()
         return done.stdout
+
+    def test_a_data_node_joins_a_standby_and_gets_copies(self):
+        flags = [f"--repository={self.first.folder}/backups"]
+        self.write(self.first, "early")
+        base, site = back_up(self.first, flags), self.enterContext(GrowingCluster(size=1))
+        must(site, "standby", "follow", "--yes", *flags)
+        await_site(site, "standby", base)
+        node = site.add_node("d1")
+        site.wait_disk(node.disks[0], lambda disk: disk["copies"] > 0, "has a copy")
 
     def test_the_commands_refuse_what_would_lose_data(self):
         first, repository = self.first, self.first.folder / "backups"

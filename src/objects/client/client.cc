@@ -117,7 +117,10 @@ std::unique_ptr<Client> Client::Create(env::Executor& data, env::Executor& store
 
 void Client::Inspect(std::string question, Done<std::string> done) {
   auto inspect = [question = std::move(question)](mvcc::Store& store) -> Result<std::string> {
-    if (Status s = CheckServesObjects(store); !s.ok()) return s;
+    // The data nodes of a standby must find its members and each other.
+    const bool is_for_ports = question == EncodeInspection(Inspection::kPorts) ||
+                              question == EncodeInspection(Inspection::kDataNodes);
+    if (Status s = is_for_ports ? OkStatus() : CheckServesObjects(store); !s.ok()) return s;
     return AnswerInspection(store, question);
   };
   ReadStore(std::move(inspect), std::move(done));
