@@ -121,7 +121,7 @@ void AddPromises(const cairnpb::Report& report, frontend::MetricsText* page) {
     for (const cairnpb::Evidence& evidence : promise.evidence()) {
       const std::string member = monitor::MemberConcerned(evidence);
       const std::string subject = is_public ? evidence.subject() : "";
-      if (!known.emplace(member, subject).second) continue;
+      if (!known.emplace(member, subject + "\n" + evidence.code()).second) continue;
       page->Gauge("cairn_promise_state",
                   "1: kept, 2: pending, 3: at risk, 4: old evidence, 5: no evidence, 6: broken",
                   evidence.state(),
