@@ -183,7 +183,8 @@ env::Routine<> Operator::Repair(const Site& site) {
   if (site.has_lost_store()) {
     cairnpb::StoreRequest store;
     store.set_name(kNamedStore);
-    co_await line_.Ask(AnyMember(site), frontend::kRemoveStoreCall, store);
+    [[maybe_unused]] const auto removed =
+        co_await line_.Ask(AnyMember(site), frontend::kRemoveStoreCall, store);
   }
   if (site.era->origin == Era::Origin::kRecovered && site.serves()) {
     const auto resuming =
