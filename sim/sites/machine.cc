@@ -55,7 +55,7 @@ class Guest final : public frontend::Running {
 
 }  // namespace
 
-// The steps of src/program/cli/main.cc, for a member that is sure of its place.
+// The steps of src/program/cli/main.cc, without those that ask the other members first.
 class Machine::Life {
  public:
   Life(Machine& machine, env::sim::Process& process)

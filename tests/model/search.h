@@ -14,7 +14,7 @@ namespace cairn::model {
 struct Searched {
   uint64_t states = 0, steps = 0;
   bool complete = false;
-  std::string fault;  // with the way to it; empty: there is none
+  std::string fault;  // with the steps that lead to it; empty if the search found no fault
 };
 
 // `expand(state, visit)` calls `visit(next, what, fault)` for each step. A State has a Hash().

@@ -23,7 +23,7 @@ class Quotas {
   // `subject` is such as "the buckets".
   Quotas(Promise promise, std::string subject) : promise_(promise), subject_(std::move(subject)) {}
 
-  // A `limit` of 0 is none. `subject` is called only if it is needed.
+  // A `limit` of 0 means no quota. `subject` is called only if it is needed.
   void Add(uint64_t used, uint64_t limit, absl::FunctionRef<std::string()> subject);
   // Those that it names, and last the sum.
   std::vector<Evidence> ToEvidence() const;

@@ -174,7 +174,7 @@ class SiteService final : public frontend::Running {
     co_return outcome;
   }
 
-  // One that runs. Empty: there is none.
+  // The name of a running member of an older release, or empty.
   std::string OldMember() const {
     if (first()->versions().agreed() >= version::kSeventh) return "";
     for (const auto& [id, name] : ViewOf(host_).members) {

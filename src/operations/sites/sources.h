@@ -18,7 +18,7 @@ struct Source {
   uint64_t identity = 0;
   std::vector<uint64_t> others;  // that have backups, and have not taken over from it
 };
-// The site to follow. FailedPrecondition: there are several. NotFound: there is none.
+// The site to follow. FailedPrecondition: the choice is unclear. NotFound: it has no backup.
 Result<Source> ChooseSource(const backup::Repository& repository, const apply::SiteRecord& site);
 
 class Sources {

@@ -69,7 +69,7 @@ peer-cert-file: )" + At("peer.pem") +
                            "\npeer-key-file: " + At("peer.key") +
                            "\npeer-trusted-ca-file: " + At("ca.pem") + "\n" + more + "\n");
   }
-  // As the status has it. Empty: there is none.
+  // As the status shows it. Empty if a restart would work.
   std::string Fault() { return (*trial_)(report_).value_or(status::StartFault()).told; }
 
   std::string folder_ = testing::TempDir() + "start-trial-XXXXXX";

@@ -70,7 +70,7 @@ enum class Verdict : uint8_t { kTaken = 1, kCancelled = 2 };
 
 // Another cluster whose backups are newer than the followed site's.
 struct Rival {
-  uint64_t identity = 0;  // 0: there is none
+  uint64_t identity = 0;  // 0: no cluster has newer backups
   uint64_t backup = 0;
 };
 // Tells the operator how to choose.

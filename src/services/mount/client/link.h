@@ -36,7 +36,7 @@ class GatewaySession {
     virtual void OnFlush(uint64_t number) = 0;
     // Requests from Ask get no answer. A new session follows, unless the link is leaving.
     virtual void OnSessionEnded(std::string_view why) = 0;
-    // Each Alive tells of the pause; 0: there is none. It precedes OnRenewed.
+    // Each Alive gives the pause's number, or 0 without a pause. It precedes OnRenewed.
     virtual void OnPause(uint64_t number) = 0;
     // The mount has been refused for long. The link keeps trying, and OnLinked ends this.
     virtual void OnDenied(const wire::Farewell& farewell) = 0;

@@ -11,7 +11,7 @@ namespace cairn::mount {
 
 // Whether the pause still needs this session's op::Paused.
 bool HoldsPauseUp(const Head& head, const Session& session);
-// For the operator: the first mount that holds the pause up, and the remedy. Empty: there is none.
+// Names the first mount that holds the pause up, and the remedy. Empty if no mount does.
 std::string DescribeUnpaused(const Machine& machine, std::string_view file_system);
 
 }  // namespace cairn::mount

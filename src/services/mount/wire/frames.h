@@ -90,7 +90,7 @@ inline bool HasSeventhFormat(const Space& space) {
 // Before that mark, this plus the number of a pause tells the mount to let changes wait, until an Alive
 // lacks it. Answer: Paused. No inode has such a number.
 inline constexpr uint64_t kPauseMarks = uint64_t{1} << 63;
-// 0: there is none.
+// The number of the pause, or 0 if changes may go on.
 inline uint64_t PauseOf(const Space& space) {
   for (const Ino mark : space.full_subtrees) {
     if (mark.value > kPauseMarks && mark != kSeventhFormatMark) return mark.value - kPauseMarks;
