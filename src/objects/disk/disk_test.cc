@@ -5,11 +5,13 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 
 #include "src/env/sim/process.h"
 #include "src/objects/disk/blocks.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects::disk_test {
 namespace {
@@ -334,6 +336,32 @@ TEST_F(DiskTest, FewFilesStayOpenAndABadSectorIsDataLoss) {
   EXPECT_EQ(host.process()->objects, before + 2);
   ASSERT_TRUE(host.disk().BreakBlock(kFile, 0));
   EXPECT_EQ(Read(kCopy, {0, 1}).status().code(), StatusCode::kDataLoss);
+}
+
+TEST_F(DiskTest, NeighbouringUnitsOfAFragmentAreOneReadAlsoFromTheCache) {
+  const CopyId file{kCopy.extent, Fragment{{4, 2}, 0}.bits() | 1};
+  const BlockBuffer written = AllocateBlocks(5 * kUnitBlocks);
+  std::fill(written.memory.begin(), written.memory.end(), 'b');
+  for (uint32_t unit = 0; unit < 5; ++unit) {
+    StampBlocks(file.extent, 4 * unit * kUnitBlocks,
+                written.memory.subspan(size_t{unit} * kUnitBlocks * kBlockBytes,
+                                       size_t{kUnitBlocks} * kBlockBytes));
+  }
+  Begin(file).handle->Append(0, written.bytes);
+  Settle();
+  // The simulated cache has every other read.
+  for (int round = 0; round < 20; ++round) {
+    std::map<uint32_t, SharedBytes> units;
+    host.process()->Post([&] {
+      for (uint32_t unit = 1; unit < 5; ++unit) {
+        disk->Read(file, {unit * kUnitBlocks, (unit + 1) * kUnitBlocks},
+                   [&units, unit](const Result<SharedBytes>& read) { units[unit] = *read; });
+      }
+    });
+    ASSERT_TRUE(world.RunUntil(world.now() + seconds(10), [&] { return units.size() == 4; }));
+    for (uint32_t unit = 2; unit < 5; ++unit) ASSERT_TRUE(units[1].TryExtend(units[unit]));
+    EXPECT_TRUE(units[1].view() == written.bytes.view().substr(size_t{kUnitBlocks} * kBlockBytes));
+  }
 }
 
 TEST_F(DiskTest, AFullDiskRefusesWritesUntilSpaceIsFreed) {

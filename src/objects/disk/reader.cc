@@ -8,6 +8,7 @@
 #include "src/objects/block_ranges.h"
 #include "src/objects/disk/blocks.h"
 #include "src/objects/disk/fragment_blocks.h"
+#include "src/objects/stripe.h"
 
 namespace cairn::objects {
 namespace {
@@ -59,6 +60,12 @@ Result<std::vector<BlockRange>> FindBadBlocks(const DiskFolder& folder, CopyId c
   return bad;
 }
 
+// `buffer` begins with the block `first`.
+SharedBytes PartOfRead(const BlockBuffer& buffer, uint32_t first, BlockRange blocks) {
+  return buffer.bytes.Slice(size_t{blocks.begin - first} * kBlockBytes,
+                            size_t{blocks.end - blocks.begin} * kBlockBytes);
+}
+
 }  // namespace
 
 struct DiskReader::Job {
@@ -82,17 +89,28 @@ void DiskReader::Read(CopyId copy, BlockRange blocks, OnBlocks done) {
   if (blocks.begin >= blocks.end || blocks.end > kExtentBlocks) {
     return AnswerSoon(std::move(done), Status(StatusCode::kInvalidArgument, "no such blocks"));
   }
-  const uint32_t count = blocks.end - blocks.begin;
-  const std::shared_ptr<env::BulkFile>& file = Use(copy)->file;
+  Request request{copy, blocks, std::move(done)};
   // After a miss, the neighbours are hardly in the cache, and each try would make the kernel read.
   const bool missed = !requests_.empty() && requests_.back().copy == copy;
-  if (file && !missed && count <= folder_.options().blocks_read_on_loop) {
-    BlockBuffer buffer = AllocateBlocks(count);
-    if (file->ReadCached(uint64_t{blocks.begin} * kBlockBytes, buffer.memory))
-      return AnswerSoon(std::move(done), std::move(buffer.bytes));
-  }
-  requests_.push_back({copy, blocks, std::move(done)});
+  // A download asks a fragment for one unit at a time, so those requests are joined first.
+  const bool joins = IsFragment(copy.generation) && !MUTATION("cached-units-not-joined");
+  if (!missed && !joins && MaybeReadCached({&request, 1})) return;
+  requests_.push_back(std::move(request));
   begin_.Request();
+}
+
+bool DiskReader::MaybeReadCached(std::span<Request> row) {
+  const std::shared_ptr<env::BulkFile>& file = Use(row[0].copy)->file;
+  const auto is_large = [this](const Request& request) {
+    return request.blocks.end - request.blocks.begin > folder_.options().blocks_read_on_loop;
+  };
+  if (!file || std::ranges::any_of(row, is_large)) return false;
+  const uint32_t first = row[0].blocks.begin;
+  const BlockBuffer buffer = AllocateBlocks(row.back().blocks.end - first);
+  if (!file->ReadCached(uint64_t{first} * kBlockBytes, buffer.memory)) return false;
+  for (Request& request : row)
+    AnswerSoon(std::move(request.done), PartOfRead(buffer, first, request.blocks));
+  return true;
 }
 
 void DiskReader::BeginRequests() {
@@ -100,14 +118,18 @@ void DiskReader::BeginRequests() {
   std::stable_sort(all.begin(), all.end(), [](const Request& a, const Request& b) {
     return std::tie(a.copy, a.blocks.begin) < std::tie(b.copy, b.blocks.begin);
   });
+  const auto read_row = [&] {
+    if (!IsFragment(row[0].copy.generation) || !MaybeReadCached(row)) Begin(std::move(row));
+    row.clear();
+  };
   for (Request& request : all) {
     if (!row.empty() &&
         (request.copy != row[0].copy || request.blocks.begin != row.back().blocks.end ||
          request.blocks.end - row[0].blocks.begin > kMostBlocksInARow))
-      Begin(std::exchange(row, {}));
+      read_row();
     row.push_back(std::move(request));
   }
-  if (!row.empty()) Begin(std::move(row));
+  if (!row.empty()) read_row();
 }
 
 void DiskReader::Begin(std::vector<Request> requests) {
@@ -130,9 +152,7 @@ void DiskReader::End(const Job& job, std::vector<Request> requests) {
   const bool is_bad = job.status.code() == StatusCode::kInternal;
   for (Request& request : requests) {
     if (job.status.ok()) {
-      request.done(
-          job.buffer.bytes.Slice(uint64_t{request.blocks.begin} * kBlockBytes - job.offset,
-                                 size_t{request.blocks.end - request.blocks.begin} * kBlockBytes));
+      request.done(PartOfRead(job.buffer, requests[0].blocks.begin, request.blocks));
     } else if (requests.size() > 1) {  // one bad sector must not fail the others
       std::vector<Request> alone;
       alone.push_back(std::move(request));

@@ -7,6 +7,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -45,7 +46,8 @@ class DiskReader {
 
   const std::shared_ptr<OpenCopy>& Use(CopyId copy);
   void BeginRequests();
-  // They follow each other in one file.
+  // In these two, the requests follow each other in one file.
+  bool MaybeReadCached(std::span<Request> row);
   void Begin(std::vector<Request> requests);
   void End(const Job& job, std::vector<Request> requests);
   Status ReadOnWorker(Job& job) const;
