@@ -5,14 +5,18 @@
 #include <utility>
 
 #include "src/base/check.h"
+#include "src/base/mutation.h"
 
 namespace cairn::tls {
 namespace {
 
 constexpr size_t kRecordBytes = 16 << 10;  // the most that TLS allows
-// How much is sealed before it is given to the network. Less would cost more system calls, more
-// would need more memory for clients that do not read.
-constexpr size_t kBatchBytes = 64 << 10;
+// How much is sealed before it is given to the network. Small batches cost more system calls, and
+// wake the receiver more often. But a client that does not read keeps up to one batch in memory. So
+// they are large only while all connections together keep little.
+constexpr size_t kSmallBatchBytes = 64 << 10;
+constexpr size_t kLargeBatchBytes = 256 << 10;
+constexpr size_t kLittlePendingBytes = 512 << 10;
 constexpr env::Duration kHandshakesPerTurn = env::milliseconds(2);
 // How long the rest of a closed connection may take to be sent.
 constexpr env::Duration kClosingTimeout = env::seconds(30);
@@ -115,7 +119,7 @@ Connection::Connection(Shared& shared, std::shared_ptr<const Context> context,
   SSL_set_bio(ssl_.get(), bio, bio);
 }
 
-Connection::~Connection() = default;
+Connection::~Connection() { DropPending(); }
 
 const BIO_METHOD* Connection::Method() {
   static const BIO_METHOD* const method = [] {
@@ -234,7 +238,7 @@ bool Connection::MaybeDistrust(const Context& current) {
                                            "\" is no longer trusted: " + refusal_.reason};
   state_ = State::kEnded;
   more_ = false;
-  pending_.clear();
+  DropPending();
   stream_.reset();
   if (handler_ != nullptr) Later();
   return true;
@@ -280,12 +284,18 @@ size_t Connection::Write(std::span<const std::string_view> pieces) {
   if (state_ == State::kOpen) {
     // A socket reports room late. Servers write again to tell a slow reader from a stalled one.
     SendPending();
+    const bool roomy =
+        shared_.pending_bytes < kLittlePendingBytes || MUTATION("tls-batches-stay-large");
+    const size_t batch = roomy ? kLargeBatchBytes : kSmallBatchBytes;
     Records records(pieces, shared_.joined);
-    while (taken < wanted && pending_.empty()) {
+    // They see progress only in what is taken, and must not wait for the end of a large batch.
+    while (taken < wanted && (pending_.empty() || drained_bytes_ >= kSmallBatchBytes)) {
+      drained_bytes_ = 0;
       const std::string_view record = records.Next();
       if (!Seal(record)) return wanted;
       taken += record.size();
-      if (shared_.sealed.size() >= kBatchBytes) Flush();
+      // A short rest, such as the head of a frame leaves, is not worth a call of its own.
+      if (shared_.sealed.size() >= batch && wanted - taken >= kRecordBytes) Flush();
     }
     Flush();
   }
@@ -316,6 +326,7 @@ void Connection::Flush() {
     const std::string_view all = sealed;
     const size_t taken = pending_.empty() ? stream_->Write({&all, 1}) : 0;
     pending_.append(all.substr(taken));
+    CountPending();
   }
   sealed.clear();
 }
@@ -323,8 +334,22 @@ void Connection::Flush() {
 void Connection::SendPending() {
   if (pending_.empty() || stream_ == nullptr) return;
   const std::string_view all = pending_;
-  pending_.erase(0, stream_->Write({&all, 1}));
-  if (pending_.empty()) std::string().swap(pending_);
+  const size_t taken = stream_->Write({&all, 1});
+  if (!MUTATION("tls-batch-hides-progress")) drained_bytes_ += taken;
+  pending_.erase(0, taken);
+  if (pending_.empty()) DropPending();
+}
+
+// The memory stays until all is sent, so it counts until then.
+void Connection::CountPending() {
+  const size_t bytes = pending_.empty() ? 0 : pending_.capacity();
+  shared_.pending_bytes += bytes;
+  shared_.pending_bytes -= std::exchange(counted_bytes_, bytes);
+}
+
+void Connection::DropPending() {
+  std::string().swap(pending_);
+  CountPending();
 }
 
 void Connection::OnWritable() {
@@ -342,7 +367,7 @@ void Connection::OnWritable() {
 
 // The protocols above know the lengths of their messages, so a missing close_notify hides nothing.
 void Connection::OnClosed(const Status& why) {
-  pending_.clear();
+  DropPending();
   const State before = state_;
   if (before == State::kClosing) {
     stream_.reset();

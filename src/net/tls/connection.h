@@ -48,6 +48,7 @@ class Shared {
   std::string sealed;                 // on its way to the network
   std::array<char, 64 << 10> opened;  // on its way to a handler
   const uint64_t bytes_per_key;       // then TLS 1.3 renews its keys
+  size_t pending_bytes = 0;           // the memory of all that the network has not taken yet
 
  private:
   std::vector<std::unique_ptr<Connection>> closing_;
@@ -118,6 +119,8 @@ class Connection final : private env::StreamHandler {
   bool Seal(std::string_view bytes);
   void Flush();
   void SendPending();
+  void CountPending();
+  void DropPending();
   Status WhyBroken();
   // The last event.
   void End(const Status& why);
@@ -137,6 +140,8 @@ class Connection final : private env::StreamHandler {
   std::string_view input_;              // received and not used yet, during Use
   std::string unread_;                  // the same between calls
   std::string pending_;                 // sealed, but the network had no room
+  size_t counted_bytes_ = 0;            // of its memory, in Shared::pending_bytes
+  size_t drained_bytes_ = 0;            // of it, since Write last took something
   env::Timer timer_{shared_.executor};  // for Later, then for the end of closing
   Status broken_;                       // why the connection ended, until the handler is told
   uint64_t sealed_bytes_ = 0;           // since the last key update

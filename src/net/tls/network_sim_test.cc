@@ -1,7 +1,11 @@
 // TLS over the simulated network, which splits, delays and cuts what is written.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <deque>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "src/env/sim/process.h"
 #include "src/env/sim/world.h"
@@ -115,6 +119,80 @@ TEST(TlsSim, AWriteFindsRoomThatTheSocketHasNotReported) {
     for (int i = 0; i < 10'000; ++i) server.end.Send();
     EXPECT_EQ(server.end.sent, answer.size());
   });
+  EXPECT_TRUE(world.RunUntil(world.now() + seconds(60), [&] { return client.end.data == answer; }));
+}
+
+TEST(TlsSim, BatchesAreLargeOnlyWhileFewConnectionsHaveStalled) {
+  const KeyPair authority = MakeCertificate({.ends_in = kDay, .authority = true});
+  env::sim::WorldOptions options;
+  options.network.short_write_chance = 0;
+  options.network.buffer_bytes = 16 << 10;
+  Node server, client;
+  std::deque<End> writers, readers;
+  env::sim::World world(1, options);
+  Connect(world, authority, server, client);
+  const auto on = [&](Node& node, env::Task task) {
+    node.host->process()->Post(std::move(task));
+    world.RunFor(seconds(2));
+  };
+  on(server, [&] {
+    server.listener = *server.network->Listen({"tls:server:2"}, [&](auto stream) {
+      readers.emplace_back().Begin(std::move(stream));
+      readers.back().stream->SetReading(false);
+    });
+  });
+  on(client, [&] {
+    for (int i = 0; i < 21; ++i)
+      writers.emplace_back().Begin(client.network->Connect({"tls:server:2"}));
+  });
+  // The socket has room for less than a batch, so a write takes exactly one.
+  const std::string bytes(1 << 20, 'b');
+  const std::string_view all = bytes;
+  std::vector<size_t> taken;
+  on(client, [&] {
+    for (size_t i = 0; i < 20; ++i) taken.push_back(writers[i].stream->Write({&all, 1}));
+  });
+  std::vector<size_t> expected(20, 64 << 10);
+  std::fill_n(expected.begin(), 3, 256 << 10);
+  EXPECT_EQ(taken, expected);
+
+  // Half of them are read, and the others are given up.
+  on(server, [&] {
+    for (size_t i = 0; i < readers.size(); i += 2) readers[i].stream->SetReading(true);
+  });
+  on(client, [&] {
+    for (size_t i = 0; i < 20; ++i) writers[i].stream.reset();
+  });
+  world.RunFor(seconds(40));
+  on(client, [&] { EXPECT_EQ(writers[20].stream->Write({&all, 1}), size_t{256} << 10); });
+  on(client, [&] { writers.clear(); });
+  on(server, [&] { readers.clear(); });
+}
+
+TEST(TlsSim, TheWriterSeesASlowReadersProgressWithinALargeBatch) {
+  const KeyPair authority = MakeCertificate({.ends_in = kDay, .authority = true});
+  env::sim::WorldOptions options;
+  options.network.short_write_chance = 0;
+  options.network.buffer_bytes = 16 << 10;
+  Node server, client;
+  env::sim::World world(1, options);
+  Connect(world, authority, server, client);
+  world.RunFor(seconds(2));
+  const std::string answer = Noise(1 << 20);
+  server.end.to_send = answer;
+  size_t sent = 0, read_then = 0;
+  while (sent < answer.size()) {
+    const size_t read = client.end.data.size();
+    bool tried = false;
+    server.host->process()->Post([&] {
+      server.end.Send();
+      tried = true;
+    });
+    ASSERT_TRUE(world.RunUntil(world.now() + seconds(60),
+                               [&] { return tried && client.end.data.size() > read; }));
+    if (std::exchange(sent, server.end.sent) != server.end.sent) read_then = read;
+    ASSERT_LE(read - read_then, size_t{128} << 10);
+  }
   EXPECT_TRUE(world.RunUntil(world.now() + seconds(60), [&] { return client.end.data == answer; }));
 }
 
