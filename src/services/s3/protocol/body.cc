@@ -208,12 +208,13 @@ void BodyHasher::Announce(std::span<const SignedChunk> chunks) {
 }
 
 void BodyHasher::Update(std::string_view bytes) {
-  md5_.Update(bytes);
   checksum_.Update(bytes);
   if (plan_.payload.signer) {
     UpdateChunks(bytes);
   } else if (!plan_.payload.sha256.empty() && plan_.algorithm != Algorithm::kSha256) {
-    sha256_.Update(bytes);
+    pair_.UpdateBoth(bytes);
+  } else {
+    pair_.UpdateMd5(bytes);
   }
 }
 
@@ -221,13 +222,12 @@ void BodyHasher::UpdateChunks(std::string_view bytes) {
   for (; next_chunk_ < chunks_.size(); ++next_chunk_) {
     const SignedChunk& chunk = chunks_[next_chunk_];
     const std::string_view part = bytes.substr(0, chunk.size - chunk_bytes_);
-    sha256_.Update(part);
+    pair_.UpdateBoth(part);
     bytes.remove_prefix(part.size());
     chunk_bytes_ += part.size();
     if (chunk_bytes_ < chunk.size) return;
-    const Digest signature = plan_.payload.signer->SignChunk(sha256_.Finish());
+    const Digest signature = plan_.payload.signer->SignChunk(pair_.TakeSha256());
     if (!SameSignature(signature.view(), chunk.signature.view())) wrong_signature_ = true;
-    sha256_ = Hasher(Algorithm::kSha256);
     chunk_bytes_ = 0;
   }
   CHECK(bytes.empty(), "a chunk was not announced");
@@ -249,10 +249,10 @@ MaybeError BodyHasher::Finish(BodyDecoder& decoder, BodyDigests* digests) {
                    "a chunk or the trailer has a wrong signature"};
     }
   }
-  *digests = {md5_.Finish(), checksum_.Finish()};
+  *digests = {pair_.Md5(), checksum_.Finish()};
   if (!payload.sha256.empty() &&
       payload.sha256 !=
-          (plan_.algorithm == Algorithm::kSha256 ? digests->checksum : sha256_.Finish())) {
+          (plan_.algorithm == Algorithm::kSha256 ? digests->checksum : pair_.TakeSha256())) {
     return Error{ErrorCode::kXAmzContentSHA256Mismatch,
                  "x-amz-content-sha256 is not the SHA-256 of the body"};
   }

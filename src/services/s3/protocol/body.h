@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "src/services/s3/protocol/errors.h"
+#include "src/services/s3/protocol/hash_pair.h"
 #include "src/services/s3/protocol/hashes.h"
 #include "src/services/s3/protocol/request.h"
 #include "src/services/s3/protocol/signature.h"
@@ -114,8 +115,7 @@ class BodyHasher {
   void UpdateChunks(std::string_view bytes);
 
   BodyPlan plan_;
-  Hasher md5_{Algorithm::kMd5};
-  Hasher sha256_{Algorithm::kSha256};  // of the body, or of the current chunk
+  HashPair pair_;  // its SHA-256 is that of the body, or of the current chunk
   Hasher checksum_;
   std::vector<SignedChunk> chunks_;
   size_t next_chunk_ = 0;

@@ -5,6 +5,7 @@
 #include "src/base/random.h"
 #include "src/services/s3/protocol/crc.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/hash_pair.h"
 
 namespace cairn::s3::hashes_test {
 namespace {
@@ -60,6 +61,36 @@ TEST(Hashes, ACutMakesNoDifference) {
       EXPECT_EQ(CombineCrcs(a, of_first, Hash(a, second), second.size()), Hash(a, bytes));
     }
   }
+}
+
+// The first chunk shifts the blocks of SHA-256 against those of MD5, and the cut begins one of each.
+TEST(Hashes, APairEqualsItsTwoHashesAtEveryShiftAndCut) {
+  const std::string noise = Noise(400);
+  const std::string_view bytes = noise;
+  for (const bool in_turns : {false, true}) {
+    for (size_t chunk = 0; chunk <= 64; ++chunk) {
+      for (size_t cut = 0; cut <= 200; ++cut) {
+        HashPair pair(in_turns);
+        pair.UpdateBoth(bytes.substr(0, chunk));
+        ASSERT_EQ(pair.TakeSha256(), Hash(Algorithm::kSha256, bytes.substr(0, chunk)));
+        pair.UpdateBoth(bytes.substr(chunk, cut));
+        pair.UpdateBoth(bytes.substr(chunk + cut));
+        ASSERT_EQ(pair.TakeSha256(), Hash(Algorithm::kSha256, bytes.substr(chunk)))
+            << chunk << " " << cut;
+        ASSERT_EQ(pair.Md5(), Hash(Algorithm::kMd5, bytes)) << chunk << " " << cut;
+      }
+    }
+  }
+}
+
+// At 512 MiB, the count of bits needs a second word.
+TEST(Hashes, APairCountsLongBodies) {
+  const std::string zeros(1 << 20, '\0');
+  HashPair pair(/*in_turns=*/true);
+  for (int i = 0; i < 512; ++i) pair.UpdateBoth(zeros);
+  EXPECT_EQ(Hex(pair.Md5().view()), "aa559b4e3523a6c931f08f4df52d58f2");
+  EXPECT_EQ(Hex(pair.TakeSha256().view()),
+            "9acca8e8c22201155389f65abbf6bc9723edc7384ead80503839f49dcc56d767");
 }
 
 // RFC 2202 and RFC 4231.
