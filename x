@@ -29,6 +29,7 @@ More ways to run, build and check:
   lint [--all]       format, layers, file lengths, scripts, clang-tidy (on changed .cc files; --all: on all)
   ci --all           like ci, but all unit tests and seeds run with sanitizers too, however long that takes
   bench              measure beside etcd, ZooKeeper or MinIO, or beside an older build (./x bench --help)
+  bench --wide       time everyday operations of all services beside their peers, the worst first; 15 minutes; as root
   deps               install the Debian packages that building and testing need
   clean              remove build/ (data/ stays)
 
@@ -198,10 +199,18 @@ cmd_bench() {
     *" --mount "* | *" --page"*) packages iproute2 moosefs-master moosefs-chunkserver moosefs-client ;;
   esac
   case " $* " in *" --jobs "* | *" --page"*) packages bubblewrap curl python3-dask ;; esac
+  case " $* " in
+    *" --wide "* | *" --page"*)
+      packages zookeeper postgresql iproute2 moosefs-master moosefs-chunkserver moosefs-client curl git rclone restic \
+        nfs-ganesha-vfs rpcbind libnfs-utils samba samba-vfs-modules smbclient
+      ;;
+  esac
   build release cairn cairn-load cairn-http-echo cairn-sqlite
   case "$*" in *--page* | *--shapes*library* | *--shapes?all*) build release cairn-node-bench ;; esac
   # Other builds of Python often cannot load SQLite's extensions.
-  case " $* " in *" --sqlite "* | *" --closed "* | *" --page"*) exec /usr/bin/python3 -B bench/compare.py "$@" ;; esac
+  case " $* " in
+    *" --sqlite "* | *" --closed "* | *" --wide "* | *" --page"*) exec /usr/bin/python3 -B bench/compare.py "$@" ;;
+  esac
   exec python3 -B bench/compare.py "$@"
 }
 

@@ -5,7 +5,7 @@ A round measures a group of shapes on one system, then on the other, each on mem
 begins with the other one. Printed are medians over the rounds with their ratios; what could not be measured is printed
 too, and makes the command fail.
 
-With --page the tables of docs/reference/performance.md are measured in three rounds, and rewritten.
+With --page the tables of docs/reference/performance.md are measured, most in three rounds, and rewritten.
 """
 
 import argparse
@@ -13,6 +13,7 @@ import contextlib
 import itertools
 import json
 import pathlib
+import random
 import shlex
 import shutil
 import signal
@@ -59,6 +60,8 @@ def parser() -> argparse.ArgumentParser:
                              "or each loop of --cores")
     result.add_argument("--quick", action="store_true",
                         help="a short run, to see that everything works; figures mean little")
+    result.add_argument("--seed", type=int, default=random.randrange(10**9),
+                        help="of the inputs of --wide (default: a new one, which is printed)")
     result.add_argument("--self", action="store_true", dest="self_check", help="only the load generator, beside h2load")
     result.add_argument("--rounds", type=int, default=3,
                         help="default 3; what takes long is measured once whatever this says")
@@ -100,7 +103,7 @@ def parsed(arguments: Sequence[str], table: page.Table | None = None) -> argpars
     defaults = {**table.defaults, **mode.defaults, **table.options} if table else mode.defaults
     result.set_defaults(**{**defaults, **(QUICK if first.quick else {})}, mode=mode)
     if table:
-        result.set_defaults(page_rounds=1 if first.quick else page.ROUNDS)
+        result.set_defaults(page_rounds=1 if first.quick else table.rounds)
     return result.parse_args(arguments)
 
 
@@ -189,6 +192,8 @@ def facts_of(options: argparse.Namespace) -> dict[str, Any]:
     facts = {**report.machine(ROOT, binaries), **options.mode.versions()}
     if not options.cairn.resolve().is_relative_to(ROOT):
         facts["commit"] = "built elsewhere"
+    if options.mode.seeded:
+        facts["seed"] = options.seed
     return {**facts, "file_system": report.first_line("findmnt", "-no", "FSTYPE", "-T", str(options.disk))}
 
 
@@ -199,14 +204,15 @@ def minutes_of(options: argparse.Namespace) -> float:
 def run(options: argparse.Namespace) -> dict[str, Any]:
     """Measures, and prints the results. Returns them as --json has them."""
     mode, began = options.mode, time.monotonic()
+    seed = f", with --seed {options.seed}" if mode.seeded else ""
     with options.stack:
         facts = facts_of(options)
-        print(f"about {minutes_of(options):.0f} minutes; {report.hardware(facts)}, load {facts['load_before']}, "
+        print(f"about {minutes_of(options):.0f} minutes{seed}; {report.hardware(facts)}, load {facts['load_before']}, "
               f"{shutil.disk_usage(options.disk).free / 1e9:.0f} GB free in {options.disk}", flush=True)
         results = measure(options)
     medians, verdicts = report.medians_of(results.runs), mode.judge(results.runs)
     texts = [report.table(medians, *mode.pair) if mode.shows_medians else "", mode.text(verdicts)]
-    print(*(f"\n{text}" for text in texts if text), f"\nin {(time.monotonic() - began) / 60:.1f} minutes",
+    print(*(f"\n{text}" for text in texts if text), f"\nin {(time.monotonic() - began) / 60:.1f} minutes{seed}",
           *(f"note: {note}" for note in results.notes), *(f"FAILED: {problem}" for problem in results.problems),
           sep="\n", flush=True)
     told = {k: str(v) for k, v in vars(options).items() if k not in ("plan", "chosen_systems", "mode", "stack")}
@@ -229,8 +235,8 @@ def tables_of(arguments: Sequence[str]) -> list[tuple[page.Table, argparse.Names
     if not set(names) <= set(TABLES):
         parser().error(f"--page has the tables {', '.join(TABLES)}")
     chosen = [(TABLES[name][0], options_of(arguments, TABLES[name][0])) for name in names]
-    if any((table.peer == "etcd" or table.name == "sharded") and not etcd.is_recent(options.etcd)
-           for table, options in chosen):
+    if any((table.peer == "etcd" or table.name in ("sharded", "wide"))
+           and not (options.etcd and etcd.is_recent(options.etcd)) for table, options in chosen):
         parser().error("--page needs etcd 3.5 or later: name one with --etcd")
     if any(table.name in tables.HEADLINES and has_own_sizes(options, table) for table, options in chosen):
         try:

@@ -4,12 +4,14 @@ import pathlib
 import ssl
 import subprocess
 
+from .network import ADDRESS
+
 
 class Certificate:
     def __init__(self, folder: pathlib.Path) -> None:
         self.file, self.key = folder / "cert.pem", folder / "key.pem"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                        "-days", "2", "-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1",
+                        "-days", "2", "-subj", "/CN=bench", "-addext", f"subjectAltName=IP:127.0.0.1,IP:{ADDRESS}",
                         "-keyout", str(self.key), "-out", str(self.file)], check=True, capture_output=True)
         self.context = ssl.create_default_context(cafile=str(self.file))
 

@@ -59,10 +59,10 @@ for word, count in sorted(words.frequencies().compute()):
 """
 
 
-def write_text(path: pathlib.Path, size: int, uses: int) -> None:
-    """Lines of 12 words, which are drawn by Zipf's law. Always the same ones. To save time, the drawn words may be used
+def write_text(path: pathlib.Path, size: int, uses: int, seed: int = 1) -> None:
+    """Lines of 12 words, which are drawn by Zipf's law. To save time, the drawn words may be used
     several times, each time with other line ends."""
-    rng = random.Random(1)
+    rng = random.Random(seed)
     known: dict[bytes, None] = {}
     while len(known) < WORDS:
         known["".join(rng.choices(string.ascii_lowercase, k=rng.randint(2, 10))).encode()] = None
@@ -222,6 +222,11 @@ class Workers(s3.Store):
                             "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *flags,
                             f"http://{self.members[0].client}/bench{path}"])
 
+    def variables(self) -> dict[str, str]:
+        """For `cairn job run`."""
+        return {"AWS_ACCESS_KEY_ID": self.key[0], "AWS_SECRET_ACCESS_KEY": self.key[1], "AWS_REGION": "us-east-1",
+                "AWS_ENDPOINT_URL": f"http://{self.members[0].client}", "AWS_EC2_METADATA_DISABLED": "true"}
+
     def run_job(self, shape: str) -> Figures:
         job, target = CLUSTER[shape], f"out{next(self.outputs)}"
         source = self.workspace.input_of(job)
@@ -233,9 +238,7 @@ class Workers(s3.Store):
         if shape == "cluster-loss":
             loss.start()
         figures = self.workspace.run(self.workspace.job_command(job, f"s3://bench/{job}", f"s3://bench/{target}"),
-                                     AWS_ACCESS_KEY_ID=self.key[0], AWS_SECRET_ACCESS_KEY=self.key[1],
-                                     AWS_ENDPOINT_URL=f"http://{self.members[0].client}", AWS_REGION="us-east-1",
-                                     AWS_EC2_METADATA_DISABLED="true")
+                                     **self.variables())
         loss.cancel()
         if shape == "cluster-loss" and self.workers[0].process.returncode is None:
             raise ShapeFailed("the job has ended before the worker was killed")
@@ -302,7 +305,6 @@ TABLE = Table("jobs", between={"the other": OTHER, "Cairn": OURS}, rows=[
     Row("**a cluster beside the local runner:** the sort, CPU s", "cluster-sort", "cpu_s"),
     Row("the word count, CPU s", "cluster-count", "cpu_s"),
     Row("the same if a worker is killed", "cluster-loss", "cpu_s"),
-    Row("time for one line, s", "cluster-line", "wall_s"),
 ])
 
 

@@ -1,4 +1,4 @@
-"""A way to run `./x bench`, such as --secure. A module of this folder adds one by having a MODE."""
+"""A way to run `./x bench`, such as --secure. A module or package of this folder adds one by having a MODE."""
 
 import argparse
 import importlib
@@ -29,6 +29,7 @@ class Mode:
     shows_medians: bool = False
     versions: Callable[[], dict[str, str]] = dict  # of systems whose program does not tell it
     tables: Sequence[Table] = ()                   # of the page
+    seeded: bool = False                           # its inputs follow from --seed
 
 
 def all_modes() -> list[Mode]:

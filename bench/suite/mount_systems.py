@@ -8,11 +8,10 @@ import subprocess
 from typing import Sequence
 
 from .errors import ShapeFailed, Skipped
+from .network import ADDRESS, SET_UP
 from .processes import START_TIMEOUT_S, Cluster, Member, free_ports
 
 NAME = "bench"
-# MooseFS refuses 127.0.0.1, so it gets a network namespace whose loopback device has this address too.
-ADDRESS = "192.0.2.1"
 EMPTY_METADATA = "MFSM NEW"
 
 
@@ -80,7 +79,8 @@ class Moose(Mounted):
     def start(self) -> None:
         if os.geteuid() != 0 or not all(map(shutil.which, ("ip", "mfsmaster", "mfschunkserver", "mfsmount"))):
             raise Skipped("MooseFS needs root, iproute2, moosefs-master, moosefs-chunkserver and moosefs-client")
-        script = f"ip link set lo up && ip address add {ADDRESS}/32 dev lo && echo up && exec sleep infinity"
+        # MooseFS refuses 127.0.0.1.
+        script = f"{SET_UP} && echo up && exec sleep infinity"
         network = Member("network", ["unshare", "--net", "sh", "-c", script], "", "", self.folder)
         self.members = [network]
         network.start()

@@ -4,7 +4,7 @@ import pathlib
 import re
 import statistics
 from dataclasses import dataclass, field
-from typing import Any, Sequence
+from typing import Any, Callable, Sequence
 
 from . import report
 from .loading import Figures
@@ -46,6 +46,8 @@ class Table:
     columns: dict[str, str] = field(default_factory=dict)  # instead of a peer: headings, and the {} of each figure
     between: dict[str, str] = field(default_factory=dict)  # instead of a peer: the headings of two systems of a mode
     options: dict[str, Any] = field(default_factory=dict)  # of ./x bench, where they are not the usual ones
+    rounds: int = ROUNDS
+    own_text: Callable[[Runs, dict[str, Any]], str] | None = None  # of the runs and the facts, in place of text_of's
 
     @property
     def systems(self) -> list[str]:
@@ -88,6 +90,8 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> str:
 
 
 def text_of(table: Table, runs: Runs, rounds: int, facts: dict[str, Any]) -> str:
+    if table.own_text:
+        return table.own_text(runs, facts)
     columns = table.columns or {"Cairn": ""}
     compares = len(table.systems) == 2
     headings = [*(table.between or [table.peer, "Cairn"]), "ratio"] if compares else list(columns)

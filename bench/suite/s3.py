@@ -26,6 +26,7 @@ from .context import Context, Outcomes
 from .errors import ShapeFailed, Skipped
 from .loading import Figures
 from .mode import Mode, Prepared, beside
+from .network import ADDRESS
 from .page import MS, OURS, Row, Table
 from .processes import START_TIMEOUT_S, Cluster, Member, System, bytes_of, free_ports
 
@@ -75,7 +76,7 @@ class Gateway(Member):
     """A process whose `client` address speaks S3."""
 
     def healthy(self) -> bool:
-        return self.status("/minio/health/cluster" if self.name == THEIRS else "/_cairn/health") == 200
+        return self.status("/minio/health/cluster" if self.name.startswith(THEIRS) else "/_cairn/health") == 200
 
 
 class Store(Cluster):
@@ -121,16 +122,32 @@ class Store(Cluster):
         return ":".join(re.findall(r"^export AWS_\w+=(\S+)$", self.run("key", "add", "bench"), re.MULTILINE))
 
     def make_minio(self) -> str:
-        secret, address = secrets.token_hex(20), self.members[0].client
+        secret = secrets.token_hex(20)
         command = ["env", f"HOME={self.folder}", "MINIO_ROOT_USER=bench", f"MINIO_ROOT_PASSWORD={secret}",
-                   *MINIO_SETTINGS, *self.system.command, "server", "--quiet", f"--certs-dir={self.folder}/certs",
-                   f"--address={address}", f"{self.folder}/{{1...{self.FOLDERS}}}"]
+                   *MINIO_SETTINGS, *self.system.command, "server", "--quiet", f"--certs-dir={self.folder}/certs"]
         if self.certificate:
             (self.folder / "certs").mkdir(exist_ok=True)
             shutil.copy(self.certificate.file, self.folder / "certs/public.crt")
             shutil.copy(self.certificate.key, self.folder / "certs/private.key")
-        self.members = [self.gateway(THEIRS, command, address, "")]
+        self.members = [self.gateway(f"{THEIRS}{number}", [*command, *arguments], address, "")
+                        for number, (address, arguments) in enumerate(self.minio_processes().items())]
         return f"bench:{secret}"
+
+    def minio_processes(self) -> dict[str, list[str]]:
+        """Their own arguments, by their addresses."""
+        address = self.members[0].client
+        return {address: [f"--address={address}", f"{self.folder}/{{1...{self.FOLDERS}}}"]}
+
+
+class FourMinios(Store):
+    """Each process has one of the folders, so bytes cross the network as between Cairn's members. In a container they
+    refuse to meet at 127.0.0.1, so use them within network.own_network()."""
+    SIZE = 4
+
+    def minio_processes(self) -> dict[str, list[str]]:
+        ports = {member.client: member.client.split(":")[1] for member in self.members}
+        folders = [f"{self.members[0].client_scheme}://{ADDRESS}:{port}{self.folder}/{port}" for port in ports.values()]
+        return {address: [f"--address=:{port}", *folders] for address, port in ports.items()}
 
 
 class CodedStore(Store):
@@ -232,22 +249,15 @@ GROUPS = [shapes.Group(tuple(LOADS), measure, seconds, True, True),
 TABLE = Table("s3", peer="MinIO", rows=[
     Row("**PUTs of 4 KiB a second**", "put-4k", "rate"),
     Row("CPU for each, us", "put-4k", "cpu_us_per_op"),
-    Row("a lone PUT: median, ms", "put-4k-lone", "p50_us", MS),
     Row("**GETs of 4 KiB a second**", "get-4k", "rate"),
     Row("CPU for each, us", "get-4k", "cpu_us_per_op"),
-    Row("a lone GET: median, ms", "get-4k-lone", "p50_us", MS),
-    Row("**PUTs of 4 MiB, MB/s**", "put-4m", "mb_per_s"),
-    Row("CPU for each, ms", "put-4m", "cpu_us_per_op", MS),
+    Row("**PUTs of 4 MiB: CPU for each, ms**", "put-4m", "cpu_us_per_op", MS),
     Row("bytes on disk for each byte", "put-4m", "disk_per_byte"),
     Row("peak memory of a process meanwhile, MB", "put-4m", "peak_rss_mb"),
-    Row("**GETs of 4 MiB, MB/s**", "get-4m", "mb_per_s"),
-    Row("CPU for each, ms", "get-4m", "cpu_us_per_op", MS),
-    Row("**keys listed a second**", "list", "rate"),
+    Row("**GETs of 4 MiB: CPU for each, ms**", "get-4m", "cpu_us_per_op", MS),
     Row("**4+2 on one machine: bytes on disk for each byte**", "coded-put-4m", "disk_per_byte"),
     Row("CPU for a PUT of 4 MiB and its coding, ms", "coded-put-4m", "cpu_us_per_op", MS),
     Row("coded GETs of 4 MiB: CPU for each, ms", "coded-get-4m", "cpu_us_per_op", MS),
-    Row("their MB/s", "coded-get-4m", "mb_per_s"),
-    Row("GETs with a lost disk, MB/s", "coded-get-4m-lost", "mb_per_s"),
 ])
 
 

@@ -47,11 +47,15 @@ def postgresql_programs() -> pathlib.Path:
     return pathlib.Path(found[-1]).parent
 
 
-def versions() -> dict[str, str]:
+def postgresql_version() -> dict[str, str]:
     with contextlib.suppress(Skipped):
-        return {"postgresql": report.first_line(str(postgresql_programs() / "postgres"), "--version"),
-                "dqlite": report.first_line("dpkg-query", "-Wf", "dqlite ${Version}", "libdqlite0")}
+        return {"postgresql": report.first_line(str(postgresql_programs() / "postgres"), "--version")}
     return {}
+
+
+def versions() -> dict[str, str]:
+    found = postgresql_version()
+    return found and {**found, "dqlite": report.first_line("dpkg-query", "-Wf", "dqlite ${Version}", "libdqlite0")}
 
 
 class PostgresqlClient:
@@ -85,8 +89,20 @@ class PostgresqlClient:
 
 
 @contextlib.contextmanager
+def postgresql_connection(port: int) -> Iterator[Prepare]:
+    with contextlib.closing(PostgresqlClient(port)) as client:
+        yield client.prepare
+
+
+@contextlib.contextmanager
 def postgresql(folder: pathlib.Path) -> Iterator[Prepare]:
-    """A primary that waits until one of two standbys has synced, with the usual settings otherwise."""
+    with postgresql_servers(folder) as port, postgresql_connection(port) as prepare:
+        yield prepare
+
+
+@contextlib.contextmanager
+def postgresql_servers(folder: pathlib.Path) -> Iterator[int]:
+    """The port of a primary that waits until one of two standbys has synced, with the usual settings otherwise."""
     # It refuses to run as root. In a namespace it has another name, and may still use the folder.
     user = ["unshare", "--user", "--map-user=nobody"] if os.geteuid() == 0 else []
     programs, ports = postgresql_programs(), free_ports(3)
@@ -99,8 +115,8 @@ def postgresql(folder: pathlib.Path) -> Iterator[Prepare]:
             raise ShapeFailed(f"{program}: {done.stderr.strip()[-500:]}")
 
     def counts(sql: str) -> int | None:
-        with contextlib.closing(PostgresqlClient(ports[0])) as client:
-            return client.prepare(f"select count(*) {sql}")()
+        with postgresql_connection(ports[0]) as prepare:
+            return prepare(f"select count(*) {sql}")()
     with contextlib.ExitStack() as stack:
         for i, port in enumerate(ports):
             if i == 0:
@@ -117,7 +133,7 @@ def postgresql(folder: pathlib.Path) -> Iterator[Prepare]:
             servers.append(server)
             wait_until(lambda: counts("from pg_stat_replication where sync_state = 'quorum'") == len(servers) - 1,
                        servers, "PostgreSQL with its standbys")
-        yield stack.enter_context(contextlib.closing(PostgresqlClient(ports[0]))).prepare
+        yield ports[0]
 
 
 def dqlite_text(text: str) -> bytes:

@@ -16,9 +16,10 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
 from bench import compare
 from bench.suite import (against, etcd, loading, noise, page, processes, report, s3, secure, shapes, sharded, steady,
-                         stores, tables)
+                         stores, tables, wide)
 from bench.suite.context import Context
 from bench.suite.errors import ShapeFailed, Skipped
+from bench.suite.wide import rows
 
 
 def result(rate=1000.0, ops=5000, doubt=""):
@@ -373,6 +374,94 @@ class Secure(unittest.TestCase):
         self.assertNotIn("http://", " ".join(cluster.members[0].command))
         self.assertRegex(cluster.endpoints(), r"^https://127.0.0.1:\d+,")
         self.assertEqual(len(cluster.client_flags), 1)
+
+
+class Wide(unittest.TestCase):
+    def measure(self, work, peer=lambda site: "peer", seed=7, **changed):
+        """The results of one made-up row, which gets the name of its system."""
+        group = rows.Group("g", "G", {"cairn": lambda site: "cairn", "peer": peer}, 0)
+        group.add("row", "a row", work)
+        with tempfile.TemporaryDirectory() as folder, mock.patch.object(wide, "GROUPS", [group]), \
+                mock.patch("os.sync"), mock.patch.object(rows, "cpu_of_descendants", return_value=0), \
+                contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
+            chosen = options(**{**wide.MODE.defaults, "seconds": 0, "seed": seed, "disk": folder, **changed})
+            chosen.plan, chosen.chosen_systems = wide.prepare(chosen)
+            results = compare.measure(chosen)
+        return results, wide.table.lines_of(group.rows, results.runs)[0]
+
+    @staticmethod
+    def takes(times):
+        def work(system, trial):
+            trial.count, trial.wall_s = 1, times[system][trial.number]
+        return work
+
+    def test_a_line_has_both_medians_and_their_ratio(self):
+        _, line = self.measure(self.takes({"cairn": [9, 0.002, 0.003], "peer": [0.0005, 0.0006, 0.0001]}))
+        self.assertEqual(line.cells(), ["peer", "500 us", "3 ms", "6", ""])
+
+    def test_the_worst_ratio_comes_first_and_an_aim_is_for_the_first_peer(self):
+        made = [rows.Row(name, name, None, peers, aim, 1) for name, peers, aim in (
+            ("alone", [], 0.5), ("good", ["p"], 0.5), ("bad", ["p", "q"], 1), ("not-chosen", ["p"], None))]
+        runs = {"alone": {"wall_s": 0.6}, "good": {"wall_s": 5, "p_wall_s": 10},
+                "bad": {"wall_s": 3, "p_wall_s": 2, "q_wall_s": 0.25}}
+        lines = wide.table.lines_of(made, {name: {"cairn": [figures]} for name, figures in runs.items()})
+        self.assertEqual([(line.row.name, line.peer, line.ratio, line.aim) for line in lines],
+                         [("bad", "q", 12, ""), ("bad", "p", 1.5, "1, missed"), ("good", "p", 0.5, "0.5"),
+                          ("alone", "", None, "500 ms, missed")])
+        self.assertEqual([line.split()[0] for line in wide.table.text(lines).splitlines()],
+                         ["row", "bad", "bad", "good", "alone"])
+
+    def test_inputs_follow_from_the_seed_and_are_the_same_for_each_system(self):
+        def inputs(seed):
+            drawn = {"cairn": [], "peer": []}
+
+            def work(system, trial):
+                trial.count = 1
+                drawn[system].append((trial.random.random(), next(trial.site.seeds)))
+            self.measure(work, seed=seed)
+            self.assertEqual(drawn["cairn"], drawn["peer"])
+            self.assertEqual(len({number for number, _ in drawn["cairn"]}), 3)
+            return drawn["cairn"]
+        self.assertEqual(inputs(1), inputs(1))
+        self.assertFalse(set(inputs(1)) & set(inputs(2)))
+        self.assertGreater(len({compare.parsed(["--wide"]).seed for _ in range(3)}), 1)
+
+    def test_a_wrong_answer_of_either_system_fails_the_row(self):
+        for liar in "cairn", "peer":
+            def work(system, trial):
+                with trial.timed():
+                    rows.expect("the sum", 4 + (system == liar), 4)
+            results, line = self.measure(work)
+            self.assertEqual(results.problems,
+                             [f"g-row on cairn: with {liar}: a wrong answer: the sum is 5, and not 4"])
+            self.assertEqual(line.cells()[1:4], ["failed", "failed", ""])
+
+    def test_a_missing_peer_is_told_and_cairn_is_still_measured(self):
+        results, line = self.measure(self.takes({"cairn": [2] * 3}), peer=lambda site: rows.need("no-such-peer"))
+        self.assertEqual((results.problems, results.notes),
+                         ([], ["g-row on cairn: peer is skipped: it needs no-such-peer"]))
+        self.assertEqual(line.cells()[1:4], ["skipped", "2 s", ""])
+
+    def test_cairn_alone_starts_no_peer(self):
+        results, line = self.measure(self.takes({"cairn": [2] * 3}), peer=self.fail, systems="cairn")
+        self.assertEqual((results.problems, line.figure("cairn")), ([], 2))
+
+    def test_groups_rows_and_patterns_are_chosen(self):
+        self.assertEqual(wide.chosen("apply,s3-put-2*,sqlite-scan"),
+                         {"apply-first", "apply-again", "s3-put-256m", "sqlite-scan"})
+        self.assertEqual(len(wide.chosen("")), len(wide.ROWS))
+        self.assertRaisesRegex(ValueError, "no group or row sqlite-nothing", wide.chosen, "s3,sqlite-nothing")
+
+    def test_each_peer_of_a_row_is_a_system_of_its_group(self):
+        for group in wide.GROUPS:
+            self.assertEqual({"cairn", *(peer for row in group.rows for peer in row.peers)}, set(group.systems))
+
+    def test_the_page_gets_one_round_with_its_seed(self):
+        self.assertEqual(compare.parsed([], wide.TABLE).page_rounds, 1)
+        runs = {"sqlite-writers": {"cairn": [{"wall_s": 0.0002, "PostgreSQL_wall_s": 0.0001}]}}
+        self.assertEqual(page.text_of(wide.TABLE, runs, 1, {**Page.FACTS, "seed": 7}).splitlines()[2:6],
+                         ["| SQLite: a commit, four writers | PostgreSQL | 100 us | 200 us | 2 | 1, missed |",
+                          "", "*Cairn 0.3.0 (abc), 2001-02-03, with the seed 7.", "etcd 3.5.16."])
 
 
 class Beside(unittest.TestCase):

@@ -41,15 +41,19 @@ def versions() -> dict[str, str]:
 class Server(Member):
     """A member whose `client` address speaks ZooKeeper's protocol."""
 
-    def nodes(self) -> int:
-        """0 while it does not serve."""
+    def told(self) -> str:
+        """Its answer to `srvr`, if any."""
         host, port = self.client.split(":")
         try:
             with socket.create_connection((host, int(port)), timeout=5) as connection:
                 connection.sendall(b"srvr")
-                return first_number(connection.makefile().read(), "Node count:")
+                return connection.makefile().read()
         except OSError:
-            return 0
+            return ""
+
+    def nodes(self) -> int:
+        """0 while it does not serve."""
+        return first_number(self.told(), "Node count:")
 
     def healthy(self) -> bool:
         return self.nodes() > 0
