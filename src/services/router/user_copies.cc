@@ -12,6 +12,7 @@
 #include "src/cluster/placement/map_records.h"
 #include "src/env/loops.h"
 #include "src/store/auth/closing.h"
+#include "src/store/auth/cluster_copy.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::users {
@@ -21,6 +22,8 @@ constexpr uint8_t kUsersQuestionNotice = 140, kUsersAnswerNotice = 141;
 constexpr env::Duration kBetweenUserCopies = env::milliseconds(50);
 // auth::kClusterUsersOfFiles.
 constexpr version::Version kRemovedUsersLeavePolicies = version::kSeventh;
+// auth::OnlyChangesOf.
+constexpr version::Version kOnlyChangedUsers = version::kSeventh;
 
 auth::Directory::Scope ScopeOf(const std::string& kind, const std::string& name,
                                bool keys_open_files) {
@@ -82,6 +85,12 @@ class UserCopies::Part final : private member::GroupObserver {
     bool proposed = false, failed = false;
   };
 
+  struct Copy {
+    command::Kind kind = command::Kind::kClusterUsers;
+    std::string users = {};  // empty: they may not be copied now
+    bool only_changes = false;
+  };
+
   void OnOpened(member::StoreCopy& group) override {
     if (group.record().is_shard()) return;
     if (group.id() != kFirstGroup) sending_[group.id()] = {};
@@ -137,27 +146,27 @@ class UserCopies::Part final : private member::GroupObserver {
     // Only the first group's loop knows whether its users are recent.
     auto make = [&owner = owner_, kind = group.kind(), name = group.name(),
                  origin = group.cluster_id().value, secret] {
-      if (!owner.IsRecent()) return std::string();
+      if (!owner.IsRecent()) return Copy();
       member::StoreCopy& first = owner.host_.group();
       const bool keys_open_files = apply::KeysOpenFiles(first.directory(), first.versions());
       const bool has_policies =
           kind == "files" && first.versions().Allows(kRemovedUsersLeavePolicies);
-      std::string command;
-      command::Encode(
-          has_policies ? auth::kClusterUsersOfFiles : command::Kind::kClusterUsers,
-          first.directory().CopyFor(origin, ScopeOf(kind, name, keys_open_files), secret),
-          &command);
-      return command;
+      return Copy{has_policies ? auth::kClusterUsersOfFiles : command::Kind::kClusterUsers,
+                  first.directory().CopyFor(origin, ScopeOf(kind, name, keys_open_files), secret),
+                  first.versions().Allows(kOnlyChangedUsers)};
     };
     sending_[group.id()].proposed = true;
-    env::Ask<std::string>(group.env().executor, owner_.executor_, std::move(make),
-                          [this, &group](const std::string& command) { Propose(group, command); });
+    env::Ask<Copy>(group.env().executor, owner_.executor_, std::move(make),
+                   [this, &group](Copy copy) { Propose(group, std::move(copy)); });
   }
 
-  void Propose(member::StoreCopy& group, const std::string& command) {
+  void Propose(member::StoreCopy& group, Copy copy) {
     Sending& sending = sending_[group.id()];
-    sending.proposed = !command.empty();
-    if (command.empty()) return;
+    sending.proposed = !copy.users.empty();
+    if (!sending.proposed) return;
+    if (copy.only_changes) copy.users = OnlyChangesOf(std::move(copy.users), group.directory());
+    std::string command;
+    command::Encode(copy.kind, copy.users, &command);
     sending.stale_since = view_.executor().Now();
     // The root of a sharded store has its own way into the log.
     etcd::StoreApi* const api = owner_.find_api_(view_, group.id());
@@ -172,6 +181,7 @@ class UserCopies::Part final : private member::GroupObserver {
     const auto found = sending_.find(group);
     if (found == sending_.end()) return;
     found->second.proposed = false;
+    if (outcome.ok()) OnChange();  // the users may have changed again meanwhile
     if (!std::exchange(found->second.failed, !outcome.ok()))
       background::LogFailure("copy the cluster's users", name)(outcome);
   }
@@ -252,6 +262,9 @@ void UserCopies::Note(NodeId member, uint64_t revision, const std::vector<GroupI
       wait.stores.erase(group);
       wait.copies[member].erase(group);
     }
+    const auto has_all = [](const auto& copies) { return copies.second.empty(); };
+    if (wait.stores.empty() && std::ranges::all_of(wait.copies, has_all))
+      ask_.Soon([this] { Ask(); });
   }
 }
 

@@ -1,13 +1,38 @@
 // The part of Directory that makes and keeps copies of the cluster's users.
+#include "src/store/auth/cluster_copy.h"
+
 #include <optional>
 #include <utility>
+#include <vector>
 
-#include "src/base/fields.h"
-#include "src/store/auth/directory.h"
+#include "src/base/check.h"
+#include "src/base/file_fields.h"
+#include "src/base/mutation.h"
 #include "src/store/auth/records.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::auth {
+
+struct ChangedRecord {
+  std::string name;
+  std::string record;  // empty: it is removed
+};
+void Fields(auto& io, Is<ChangedRecord> auto& v) { io(v.name, v.record); }
+
+// In its place, a whole copy has its revision.
+constexpr uint8_t kNoRevision = 0;
+
+// The difference between two copies of the cluster's users. A checksum follows it.
+struct UserChanges {
+  uint64_t origin = 0;
+  uint64_t base = 0, revision = 0;  // of the two copies
+  std::string token_secret;
+  std::vector<ChangedRecord> users, roles;
+};
+void Fields(auto& io, Is<UserChanges> auto& v) {
+  io(v.origin, codec::Always(kNoRevision), v.base, v.revision, v.token_secret, v.users, v.roles);
+}
+
 namespace {
 
 // What is left of a permission in the scope.
@@ -40,7 +65,57 @@ std::string Renewed(std::string_view own, std::string_view other) {
   return std::string(own.substr(0, kSecretBytes)).append(other.substr(kSecretBytes));
 }
 
+template <class Records>
+std::vector<ChangedRecord> ChangesBetween(const Records& before, const Records& after) {
+  std::vector<ChangedRecord> changes;
+  auto old = before.begin();
+  for (auto now = after.begin(); old != before.end() || now != after.end();) {
+    if (now == after.end() || (old != before.end() && old->first < now->first)) {
+      if (!MUTATION("user-changes-omit-removal")) changes.push_back({old->first, ""});
+      ++old;
+      continue;
+    }
+    const bool existed = old != before.end() && old->first == now->first;
+    if (!existed || old->second != now->second)
+      changes.push_back({now->first, Encode(now->second)});
+    if (existed) ++old;
+    ++now;
+  }
+  return changes;
+}
+
+template <class Records>
+void TakeChanges(const std::vector<ChangedRecord>& changes, auto decode, Records* records) {
+  for (const auto& [name, record] : changes) {
+    if (record.empty()) {
+      records->erase(name);
+    } else {
+      records->insert_or_assign(name, decode(record));
+    }
+  }
+}
+
+// The checksum matters, because the records' decoders trust their input.
+std::optional<UserChanges> ParseUserChanges(std::string_view bytes) {
+  const std::optional<std::string_view> body = codec::WithoutChecksum(bytes);
+  return body ? codec::Parse<UserChanges>(*body) : std::nullopt;
+}
+
 }  // namespace
+
+std::string OnlyChangesOf(std::string copy, const Directory& store) {
+  CopyMark mark;
+  std::string_view exported;
+  CHECK(codec::Decode(copy, mark.origin, mark.revision, codec::Rest(exported)), "CopyFor made it");
+  const Directory* const before = store.cluster();
+  if (before == nullptr || exported.empty() || mark.origin != store.copy_mark().origin) return copy;
+  Directory after;
+  CHECK(after.Replace(nullptr, exported), "CopyFor made it");
+  return codec::WithChecksum(codec::Encode(
+      UserChanges{mark.origin, store.copy_mark().revision, mark.revision, after.token_secret(),
+                  ChangesBetween(before->users(), after.users()),
+                  ChangesBetween(before->roles(), after.roles())}));
+}
 
 const Directory& Directory::HomeOf(std::string_view* name) const {
   if (cluster_ == nullptr || !name->starts_with(kOfCluster)) return *this;
@@ -97,20 +172,34 @@ bool Directory::LoadCopy(std::string_view record) {
 }
 
 bool Directory::TakeCopy(mvcc::WriteTxn& txn, std::string_view copy) {
-  Directory sent;
-  if (!sent.LoadCopy(copy) || sent.copy_mark_.revision == 0) return false;
-  if (sent.copy_mark_.origin == copy_mark_.origin) {
-    if (sent.copy_mark_.revision <= copy_mark_.revision) return true;
-    if (sent.cluster_ != nullptr && cluster_ != nullptr)
-      sent.cluster_->token_secret_ = Renewed(cluster_->token_secret_, sent.cluster_->token_secret_);
+  if (const std::optional<UserChanges> changes = ParseUserChanges(copy)) {
+    // Against any other copy, they could miss a permission that was granted and revoked again.
+    const bool fits = changes->base == copy_mark_.revision || MUTATION("user-changes-fit-any-copy");
+    if (cluster_ == nullptr || changes->origin != copy_mark_.origin || !fits ||
+        changes->revision <= copy_mark_.revision)
+      return true;
+    TakeChanges(changes->users, DecodeUser, &cluster_->users_);
+    TakeChanges(changes->roles, DecodeRole, &cluster_->roles_);
+    cluster_->rights_.clear();
+    cluster_->token_secret_ = Renewed(cluster_->token_secret_, changes->token_secret);
+    cluster_->revision_ = copy_mark_.revision = changes->revision;
+  } else {
+    Directory sent;
+    if (!sent.LoadCopy(copy) || sent.copy_mark_.revision == 0) return false;
+    if (sent.copy_mark_.origin == copy_mark_.origin) {
+      if (sent.copy_mark_.revision <= copy_mark_.revision) return true;
+      if (sent.cluster_ != nullptr && cluster_ != nullptr)
+        sent.cluster_->token_secret_ =
+            Renewed(cluster_->token_secret_, sent.cluster_->token_secret_);
+    }
+    copy_mark_ = sent.copy_mark_;
+    cluster_ = std::move(sent.cluster_);
   }
-  if (sent.cluster_ != nullptr && sent.cluster_->token_secret_.size() > kSecretBytes &&
+  if (cluster_ != nullptr && cluster_->token_secret_.size() > kSecretBytes &&
       !token_secret_.empty()) {
-    token_secret_ = Renewed(token_secret_, sent.cluster_->token_secret_);
+    token_secret_ = Renewed(token_secret_, cluster_->token_secret_);
     SaveState(txn);
   }
-  copy_mark_ = sent.copy_mark_;
-  cluster_ = std::move(sent.cluster_);
   txn.SetSystem(kCopyKey, EncodeCopy());
   ++generation_;
   observers_.Notify();

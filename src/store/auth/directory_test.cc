@@ -10,6 +10,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "src/store/auth/cluster_copy.h"
 #include "src/store/auth/ranges_harness.h"
 #include "src/store/mvcc/store_harness.h"
 
@@ -132,6 +133,106 @@ TEST_F(DirectoryTest, AStoreJudgesByItsPartOfTheClustersPermissions) {
   EXPECT_FALSE(store.MayAdminister({"root"}).ok());
   EXPECT_EQ(store.token_secret(), kSecret);
   EXPECT_EQ(Directory(other.store()).Export(), store.Export());
+}
+
+// A store with a copy of the cluster's users.
+struct CopyingStore {
+  bool Take(const std::string& copy) {
+    mvcc::WriteTxn& txn = h.store().Begin(h.next());
+    const bool taken = users.TakeCopy(txn, copy);
+    txn.Commit();
+    return taken;
+  }
+
+  mvcc::StoreHarness h{2};
+  Directory users{h.store(), /*named=*/true};
+};
+
+class ChangedUsersTest : public DirectoryTest {
+ protected:
+  void SetUp() override {
+    EnableWithRoot();
+    SetClosed(true);
+  }
+  void SetClosed(bool closed) {
+    ASSERT_TRUE(In([&](mvcc::WriteTxn& txn) { return d().SetClosed(txn, closed); }).ok());
+  }
+  std::string Changes(uint64_t origin = 7) {
+    return OnlyChangesOf(d().CopyFor(origin, scope_, kSecret), store_.users);
+  }
+  void ChangeSomething(Random& random) {
+    const std::string user = "u" + std::to_string(random.Below(3)),
+                      role = "r" + std::to_string(random.Below(3)),
+                      key = random.Below(2) == 0 ? "/cairn/a/k" : "/cairn/b/k";
+    const uint64_t draw = random.Below(100);
+    if (draw < 15) AddUser(user);
+    if (draw >= 15 && draw < 30) AddRole(role);
+    if (draw >= 30 && draw < 50) GrantRole(user, role);
+    if (draw >= 50 && draw < 70) Permit(role, Access::kRead, key);
+    if (draw >= 70 && draw < 76) Forbid(role, key);
+    if (draw >= 76 && draw < 82) RevokeRole(user, role);
+    if (draw >= 82 && draw < 87) ChangePassword(user, std::to_string(random.Next()));
+    if (draw >= 87 && draw < 92) DeleteUser(user);
+    if (draw >= 92 && draw < 96) DeleteRole(role);
+    if (draw == 96) SetClosed(false);
+    if (draw == 97) {
+      const std::string secret(2 * kSecretBytes, static_cast<char>(random.Next()));
+      In([&](mvcc::WriteTxn& txn) { d().RenewSecret(txn, secret); });
+    }
+    if (draw < 30) SetClosed(true);
+  }
+
+  Directory::Scope scope_;
+  CopyingStore store_;
+};
+
+TEST_F(ChangedUsersTest, AChangeOfOneUserSendsOnlyThatUser) {
+  for (int i = 0; i < 300; ++i) AddUser("user" + std::to_string(i));
+  ASSERT_TRUE(store_.Take(Changes()));
+  ChangePassword("user7", "other");
+  EXPECT_LT(Changes().size(), 100u);
+  EXPECT_FALSE(store_.Take(Changes() + "x"));
+  ASSERT_TRUE(store_.Take(Changes()));
+  EXPECT_EQ(store_.users.cluster()->users(), d().users());
+}
+
+// Entries are lost, late and repeated, and some have the whole copy, as older members send it.
+TEST_F(ChangedUsersTest, AStoreAlwaysHasExactlyTheUsersOfItsMark) {
+  Random random(1);
+  CopyingStore twin;                                      // it takes only whole copies
+  std::vector<std::pair<std::string, std::string>> sent;  // with its whole copy
+  scope_ = {Directory::Scope::Kind::kPrefix, "/cairn/a"};
+  for (int round = 0; round < 3000; ++round) {
+    ChangeSomething(random);
+    const std::string whole = d().CopyFor(7, scope_, kSecret);
+    sent.emplace_back(random.Below(8) == 0 ? whole : Changes(), whole);
+    if (random.Below(2) == 0) continue;
+    const size_t delay = random.Below(std::min<size_t>(sent.size(), 4));
+    const auto& [entry, its_whole] = sent[sent.size() - 1 - delay];
+    const uint64_t before = store_.users.copy_mark().revision;
+    ASSERT_TRUE(store_.Take(entry));
+    if (delay == 0) {
+      ASSERT_EQ(store_.users.copy_mark().revision, d().revision());
+    }
+    if (store_.users.copy_mark().revision != before) twin.Take(its_whole);
+    ASSERT_EQ(store_.users.Export(), twin.users.Export()) << round;
+    for (const char* name : {"cluster:u0", "cluster:u1", "cluster:u2"}) {
+      ASSERT_EQ(store_.users.MayRead({name}, {"/k", {}}).ok(),
+                twin.users.MayRead({name}, {"/k", {}}).ok());
+    }
+  }
+  EXPECT_EQ(Directory(store_.h.store()).Export(), twin.users.Export());
+}
+
+TEST_F(ChangedUsersTest, ARestoredClusterSendsAllAndIgnoresChangesOfTheOldOne) {
+  ASSERT_TRUE(store_.Take(Changes()));
+  const std::string restored = Changes(/*origin=*/8);
+  EXPECT_EQ(restored, d().CopyFor(8, scope_, kSecret));
+  AddUser("lost");
+  const std::string old = Changes();
+  ASSERT_TRUE(store_.Take(restored));
+  ASSERT_TRUE(store_.Take(old));
+  EXPECT_EQ(store_.users.FindUser("cluster:lost"), nullptr);
 }
 
 TEST_F(DirectoryTest, RootMustBeThereBeforeAuthenticationIsOn) {
