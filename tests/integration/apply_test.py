@@ -132,6 +132,34 @@ class Apply(unittest.TestCase):
             self.assertEqual(answer.status, 403)
 
 
+class ManyThings(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(S3Cluster(size=1, election_ms=STEADY_MS, extra=["--bcrypt-cost=4"]))
+        self.member = self.cluster.members[0]
+
+    def apply(self, text):
+        path = self.cluster.folder / "many.yml"
+        path.write_text(CLOSED + text)
+        done = run_cairn("apply", path, f"--endpoints={self.member.endpoint()}", "--command-timeout=60s",
+                         environment=SECRETS, timeout_s=300)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def growth(self, metric, text):
+        before = self.member.metric(metric)
+        self.apply(text)
+        return self.member.metric(metric) - before
+
+    def test_changes_share_syncs_and_a_new_user_does_not_write_the_others(self):
+        names = [f"name-{number:0100}" for number in range(300)]
+        users = {name: {"password-env": "OTHER", "permissions": "read bucket:abc"} for name in names[:20]}
+        text = f"users: {json.dumps(dict.fromkeys(names) | users)}\nbuckets: {json.dumps([n[-9:] for n in names])}"
+        self.assertLess(self.growth("etcd_disk_wal_fsync_duration_seconds_count", text), 400)
+        self.assertEqual(self.apply(text), UNCHANGED)
+        written = min(self.growth("etcd_disk_wal_write_bytes_total", f"users: [{name}]") for name in "abc")
+        self.assertLess(written, len("".join(names)))
+
+
 class Chart(unittest.TestCase):
     """The scripts of one pod. Its address is 127.0.0.2."""
 

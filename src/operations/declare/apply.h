@@ -7,7 +7,7 @@
 #include <functional>
 
 #include "src/operations/declare/plan.h"
-#include "src/services/frontend/command.h"
+#include "src/services/frontend/client/blocking_client.h"
 
 namespace cairn::declare {
 
@@ -23,7 +23,7 @@ Result<bool> IsFenced(frontend::RootClient& cluster);
 
 // Prints each change. The steps begin only when the whole declaration fits the cluster. False: the
 // cluster takes no writes, so the rest is put off.
-Result<bool> Apply(const Declaration& all, frontend::RootClient& cluster,
+Result<bool> Apply(const Declaration& all, client::BlockingClient& cluster,
                    const ApplyOptions& options);
 
 }  // namespace cairn::declare

@@ -1,5 +1,7 @@
 #include "src/operations/declare/apply_command.h"
 
+#include <array>
+#include <memory>
 #include <string>
 
 #include "src/cluster/monitor/words.h"
@@ -17,11 +19,12 @@ Result<std::string> ReadDeclaredFile(const std::string& path) {
   constexpr size_t kMostBytes = 1 << 20;
   const auto pipe = env::posix::Pipe::Open(path, env::posix::Pipe::Direction::kIn);
   if (!pipe.ok()) return pipe.status();
-  std::string text(kMostBytes + 1, '\0');
-  const Result<size_t> size = (*pipe)->Read(text);
+  // Each user may have a file with a secret, so it must not cost the filling of this room.
+  const auto room = std::make_unique_for_overwrite<std::array<char, kMostBytes + 1>>();
+  const Result<size_t> size = (*pipe)->Read(*room);
   if (!size.ok()) return size.status();
   if (*size > kMostBytes) return Invalid(Quoted(path) + " has more than 1 MiB; split it");
-  return text.substr(0, *size);
+  return std::string(room->data(), *size);
 }
 
 Result<int> RunApply(const frontend::Invocation& call) {

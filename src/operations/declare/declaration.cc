@@ -1,14 +1,18 @@
 #include "src/operations/declare/declaration.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/store_map.h"
+#include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
+#include "src/operations/declare/key_index.h"
 #include "src/operations/declare/yaml_reader.h"
 #include "src/operations/users/right.h"
 #include "src/services/frontend/config/plain_text.h"
@@ -23,13 +27,29 @@
 namespace cairn::declare {
 namespace {
 
+// A list of the Declaration. Variables and other files may have added to it before.
+template <class Thing>
+struct Section {
+  explicit Section(std::vector<Thing>& list, const char* plural = "", size_t most = SIZE_MAX)
+      : things(list), noun(plural), limit(most) {
+    for (size_t i = 0; i < things.size(); ++i) place_of.emplace(things[i].name, i);
+  }
+
+  std::vector<Thing>& things;
+  const char* noun;
+  size_t limit;  // of a cluster
+  std::map<std::string, size_t> place_of;
+};
+
 class FileReader : private YamlReader {
  public:
   FileReader(const std::string& path, const Sources& sources, Declaration* all)
       : YamlReader(path),
         folder_(path.substr(0, path.rfind('/') + 1)),
         sources_(sources),
-        all_(*all) {}
+        all_(*all) {
+    for (size_t i = 0; i < all_.keys.size(); ++i) key_index_.Add(all_.keys[i].key, i);
+  }
 
   Status Read(std::string_view text) {
     const Fields top =
@@ -60,10 +80,12 @@ class FileReader : private YamlReader {
   }
 
   template <class Thing>
-  Thing& Add(const Item& item, std::vector<Thing>& things) {
-    if (const auto other = std::ranges::find(things, item.name, &Named::name);
-        other != things.end())
-      Refuse(item, Quoted(item.name) + " is declared already, at " + other->where);
+  Thing& Add(const Item& item, Section<Thing>& section) {
+    std::vector<Thing>& things = section.things;
+    if (const auto [other, is_new] = section.place_of.emplace(item.name, things.size()); !is_new)
+      Refuse(item, Quoted(item.name) + " is declared already, at " + things[other->second].where);
+    if (things.size() == section.limit)
+      Refuse(item, "a cluster has at most " + std::to_string(section.limit) + " " + section.noun);
     Thing& thing = things.emplace_back();
     thing.name = CheckedName(item, item.name);
     thing.where = Where(item);
@@ -86,6 +108,14 @@ class FileReader : private YamlReader {
     }
   }
 
+  // Many items may name one large file.
+  Result<std::string> FileOf(const Item& item, const std::string& path) {
+    if (!status().ok()) return status();
+    Result<std::string> text = sources_.file(path);
+    if (text.ok() && !Spend(item, text->size())) return status();
+    return text;
+  }
+
   std::string PathIn(const Item& item) {
     const std::string path = Text(item);
     return path.starts_with('/') ? path : folder_ + path;
@@ -105,7 +135,8 @@ class FileReader : private YamlReader {
       return secret;
     }
     if (file == nullptr) return std::nullopt;
-    const Result<std::string> secret = sources_.SecretIn(PathIn(*file));
+    const Sources counted{[&](const std::string& path) { return FileOf(*file, path); }, nullptr};
+    const Result<std::string> secret = counted.SecretIn(PathIn(*file));
     if (secret.ok()) return *secret;
     Refuse(*file, file->name + ": " + secret.status().message());
     return std::nullopt;
@@ -133,6 +164,7 @@ class FileReader : private YamlReader {
     if (item.name.find_first_of(":~") != item.name.npos)
       Refuse(item, "the name of a user or role cannot have : or ~");
     Check(item, users::CheckNewName(item.name));
+    std::set<std::pair<std::string, std::string>> ranges;
     for (const Item& each : List(fields["permissions"])) {
       const std::string text = Text(each);
       const size_t blank = std::min(text.find(' '), text.size());
@@ -142,21 +174,19 @@ class FileReader : private YamlReader {
       const auto permission = users::ParseRight(text.substr(0, blank), what);
       if (!permission.ok()) return Check(each, permission.status());
       Check(each, users::CheckGrantable(what));
-      for (const auth::Permission& other : role->permissions) {
-        if (other.key == permission->key && other.range_end == permission->range_end)
-          Refuse(each, Quoted(what) + " comes twice; for both kinds of access, write readwrite");
-      }
+      if (!ranges.emplace(permission->key, permission->range_end).second)
+        Refuse(each, Quoted(what) + " comes twice; for both kinds of access, write readwrite");
       role->permissions.push_back(*permission);
     }
   }
 
   void ReadRole(const Item& item) {
-    ReadPermissions(item, FieldsOf(item, "permissions"), &Add(item, all_.roles));
+    ReadPermissions(item, FieldsOf(item, "permissions"), &Add(item, roles_));
   }
 
   void ReadUser(const Item& item) {
     const Fields fields = FieldsOf(item, "password-file password-env roles permissions");
-    User& user = Add(item, all_.users);
+    User& user = Add(item, users_);
     ReadPermissions(item, fields, &user);
     user.password = Password(item, fields, "password");
     for (const Item& role : List(fields["roles"])) user.roles.push_back(Text(role));
@@ -167,7 +197,7 @@ class FileReader : private YamlReader {
     Check(item, placement::CheckName(item.name));
     if (item.name == placement::kDefaultStore || item.name == "files" || item.name == "zookeeper")
       Refuse(item, "the cluster needs the name " + Quoted(item.name) + " itself; choose another");
-    Store& store = Add(item, all_.stores);
+    Store& store = Add(item, stores_);
     store.kind = kind;
     store.quota = Quota(fields["quota"]);
     store.sharded = Bool(fields["sharded"]);
@@ -176,7 +206,7 @@ class FileReader : private YamlReader {
   void ReadWebhook(const Item& item) {
     const Fields fields =
         FieldsOf(item, "url token-file token-env receiver-ca queue-limit when-full");
-    catalogpb::Webhook& webhook = Add(item, all_.webhooks).webhook;
+    catalogpb::Webhook& webhook = Add(item, webhooks_).webhook;
     webhook.set_name(item.name);
     webhook.set_token(Secret(fields, "token").value_or(""));
     if (const Item* url = fields["url"]) webhook.set_url(Text(*url));
@@ -199,7 +229,7 @@ class FileReader : private YamlReader {
       if (!made.ok()) return Check(item, made.status());
       policy = *made;
     } else {
-      const Result<std::string> text = item.name == "policy-file" ? sources_.file(PathIn(item))
+      const Result<std::string> text = item.name == "policy-file" ? FileOf(item, PathIn(item))
                                        : item.value.IsMap()       ? Json(item)
                                                                   : Text(item);
       if (!text.ok()) return Check(item, text.status());
@@ -231,7 +261,7 @@ class FileReader : private YamlReader {
                                    "account quota versioning object-lock block-public-access "
                                    "anonymous policy policy-file lifecycle cors");
     CheckS3(item, s3::CheckBucketName(item.name));
-    Bucket& bucket = Add(item, all_.buckets);
+    Bucket& bucket = Add(item, buckets_);
     if (const Item* account = fields["account"])
       bucket.account = CheckedName(*account, Text(*account));
     bucket.quota = Quota(fields["quota"]);
@@ -266,7 +296,7 @@ class FileReader : private YamlReader {
   void ReadKey(const Item& item) {
     const Fields fields = FieldsOf(
         item, "id secret-file secret-env user account buckets read-only keep-versions jobs");
-    catalogpb::AccessKey& key = Add(item, all_.keys).key;
+    catalogpb::AccessKey& key = Add(item, keys_).key;
     const auto name = [&](const char* field, const std::string& fallback) {
       const Item* given = fields[field];
       return given != nullptr ? CheckedName(*given, Text(*given)) : fallback;
@@ -283,15 +313,25 @@ class FileReader : private YamlReader {
     if (const Item* buckets = fields["buckets"]) ReadGrants(*buckets, &key);
     if (key.secret().empty()) Refuse(item, "a key needs secret-file or secret-env");
     Check(item, config::CheckChosenKey(key.id(), key.secret()));
-    for (const Key& other : all_.keys) {
+    if (!status().ok()) return;  // all further keys could have one id
+    for (const size_t place : key_index_.Like(key)) {
+      const Key& other = all_.keys[place];
       if (Collide(key, other.key))
         Refuse(item, "the key at " + other.where + " has this id or name already");
     }
+    key_index_.Add(key, all_.keys.size() - 1);
   }
 
   const std::string folder_;  // empty, or with a slash at its end
   const Sources& sources_;
   Declaration& all_;
+  Section<Role> roles_{all_.roles};
+  Section<User> users_{all_.users};
+  Section<Store> stores_{all_.stores, "stores and shards", placement::kMaxStores};
+  Section<Webhook> webhooks_{all_.webhooks, "webhooks", objects::kMaxWebhooks};
+  Section<Bucket> buckets_{all_.buckets, "buckets", objects::kMaxBuckets};
+  Section<Key> keys_{all_.keys, "keys", objects::kMaxAccessKeys};
+  KeyIndex key_index_;
 };
 
 }  // namespace

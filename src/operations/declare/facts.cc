@@ -1,13 +1,16 @@
 #include "src/operations/declare/facts.h"
 
-#include <algorithm>
+#include <functional>
+#include <utility>
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/default_key.h"
+#include "src/operations/declare/chains.h"
 #include "src/operations/settings/calls.h"
 #include "src/operations/users/user_calls.h"
 #include "src/services/frontend/auth_calls.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/store_calls.h"
 #include "src/services/objects/verbs.h"
@@ -17,32 +20,77 @@
 namespace cairn::declare {
 namespace {
 
-using frontend::RootClient;
+using client::BlockingClient;
+using RawAnswer = Result<std::string>;
 
-Status ReadPermissions(users::UserCalls& calls, const std::string& role, UserFacts* facts) {
-  if (!facts->permissions_of_role.contains(role)) return OkStatus();
-  const auto permissions = calls.PermissionsOf(role);
-  if (permissions.ok()) facts->permissions_of_role[role] = *permissions;
-  return permissions.status();
+Link AuthLink(std::string_view method, const std::vector<std::string>& fields,
+              std::function<Status(const RawAnswer&)> take) {
+  return {users::AuthPath(method), users::AuthRequest(fields), std::move(take)};
 }
 
-Status ReadUser(users::UserCalls& calls, const User& user, UserFacts* facts) {
-  const auto roles = calls.RolesOf(user.name);
-  if (!roles.ok()) return roles.status();
-  facts->roles_of_user[user.name] = *roles;
-  if (!user.password) return OkStatus();
-  if (facts->checks_passwords) {
-    Status login =
-        calls.Change("Authenticate", {user.name, *user.password}, Reason::kAuthNotEnabled);
-    if (login.ok()) facts->same_password.insert(user.name);
-    if (!etcd::IsEtcdError(login, Reason::kAuthFailed)) return login;
+// `take` gets the reply, unless the call fails.
+Link CatalogLink(const catalogpb::Read& read,
+                 std::function<void(const catalogpb::ReadReply&)> take) {
+  return {objects::calls::kRead.path, read.SerializeAsString(),
+          [take = std::move(take)](const RawAnswer& answer) {
+            const auto reply = frontend::ParseAnswer<catalogpb::ReadReply>(answer);
+            if (reply.ok()) take(*reply);
+            return reply.status();
+          }};
+}
+
+void AskForPermissions(const std::string& role, UserFacts* facts, Chain* chain) {
+  const auto found = facts->permissions_of_role.find(role);
+  if (found == facts->permissions_of_role.end()) return;
+  chain->push_back(AuthLink("RoleGet", {role}, [found](const RawAnswer& answer) {
+    const auto permissions = users::PermissionsIn(answer);
+    if (permissions.ok()) found->second = *permissions;
+    return permissions.status();
+  }));
+}
+
+void AskForRoles(const std::string& user, UserFacts* facts, Chain* chain) {
+  const auto found = facts->roles_of_user.find(user);
+  if (found == facts->roles_of_user.end()) return;
+  chain->push_back(AuthLink("UserGet", {user}, [found](const RawAnswer& answer) {
+    const auto roles = users::ListIn(answer);
+    if (roles.ok()) found->second = *roles;
+    return roles.status();
+  }));
+}
+
+Link TryPassword(const std::string& user, const std::string& password, UserFacts* facts) {
+  Link login = AuthLink("Authenticate", {user, password}, [user, facts](const RawAnswer& answer) {
+    if (etcd::IsEtcdError(answer.status(), Reason::kAuthFailed)) return OkStatus();
+    if (!answer.ok() && !etcd::IsEtcdError(answer.status(), Reason::kAuthNotEnabled))
+      return answer.status();
+    facts->same_password.insert(user);
+    return OkStatus();
+  });
+  login.hashes = true;
+  return login;
+}
+
+Status ReadDeclaredUsers(const Declaration& all, BlockingClient& cluster, UserFacts* facts) {
+  std::vector<Chain> chains;
+  for (const Role& role : all.roles) AskForPermissions(role.name, facts, &chains.emplace_back());
+  size_t passwords = 0;  // of users that exist
+  for (const User& user : all.users) {
+    Chain& chain = chains.emplace_back();
+    AskForRoles(user.name, facts, &chain);
+    if (!user.permissions.empty()) AskForPermissions(users::OwnRole(user.name), facts, &chain);
+    if (!user.password || !facts->roles_of_user.contains(user.name)) continue;
+    ++passwords;
+    if (facts->checks_passwords) chain.push_back(TryPassword(user.name, *user.password, facts));
   }
-  const auto listed = calls.cluster().Tell(frontend::kListPasswordlessCall);
+  if (Status s = RunChains(std::move(chains), cluster); !s.ok()) return s;
+  if (facts->same_password.size() == passwords) return OkStatus();
+  const auto listed = cluster.Tell(frontend::kListPasswordlessCall);
   if (listed.ok()) facts->passwordless = {listed->users().begin(), listed->users().end()};
   return listed.status();
 }
 
-Status ReadUsers(const Declaration& all, RootClient& cluster, UserFacts* facts) {
+Status ReadUsers(const Declaration& all, BlockingClient& cluster, UserFacts* facts) {
   const Result<std::string> closed = cluster.Ask(frontend::kGetClosedCall);
   if (!closed.ok()) return closed.status();
   facts->closed = *closed == auth::kClosedMessage;
@@ -54,20 +102,11 @@ Status ReadUsers(const Declaration& all, RootClient& cluster, UserFacts* facts) 
   if (Status s = calls.Begin(); !s.ok()) return s;
   for (const std::string& name : calls.users()) facts->roles_of_user.try_emplace(name);
   for (const std::string& name : calls.roles()) facts->permissions_of_role.try_emplace(name);
-  for (const Role& role : all.roles) {
-    if (Status s = ReadPermissions(calls, role.name, facts); !s.ok()) return s;
-  }
-  for (const User& user : all.users) {
-    Status read =
-        facts->roles_of_user.contains(user.name) ? ReadUser(calls, user, facts) : OkStatus();
-    if (read.ok() && !user.permissions.empty())
-      read = ReadPermissions(calls, users::OwnRole(user.name), facts);
-    if (!read.ok()) return read;
-  }
-  return OkStatus();
+  return ReadDeclaredUsers(all, cluster, facts);
 }
 
-Status CompareSettings(const ClusterSettings& settings, RootClient& cluster, SettingFacts* facts) {
+Status CompareSettings(const ClusterSettings& settings, BlockingClient& cluster,
+                       SettingFacts* facts) {
   if (settings.values.empty()) return OkStatus();
   const frontend::SettingsChange change{.values = settings.values, .dry_run = true};
   const auto answer = cluster.Ask(frontend::kChangeSettingsCall, change);
@@ -77,7 +116,7 @@ Status CompareSettings(const ClusterSettings& settings, RootClient& cluster, Set
   return OkStatus();
 }
 
-Status ReadWebhooks(const Declaration& all, RootClient& cluster, ObjectFacts* facts) {
+Status ReadWebhooks(const Declaration& all, BlockingClient& cluster, ObjectFacts* facts) {
   catalogpb::Read read;
   read.mutable_events()->set_webhooks(true);
   const auto listed = cluster.Ask(objects::calls::kRead, read);
@@ -92,86 +131,86 @@ Status ReadWebhooks(const Declaration& all, RootClient& cluster, ObjectFacts* fa
   return OkStatus();
 }
 
-Status ReadBucket(const Bucket& wanted, RootClient& cluster, BucketFacts* facts) {
+void AskForSettings(const Bucket& wanted, BucketFacts* facts, std::vector<Chain>* chains) {
   catalogpb::Read read;
   read.set_bucket(wanted.name);
-  read.set_get_bucket(true);
-  const auto found = cluster.Ask(objects::calls::kRead, read);
-  if (!found.ok() || found->buckets().empty()) return found.status();
-  facts->bucket = found->buckets(0);
-  if (wanted.policy) {
+  if (wanted.policy && facts->bucket.has_policy()) {
     read.set_get_policy(true);
-    const auto stored = cluster.Ask(objects::calls::kRead, read);
-    if (!stored.ok()) return stored.status();
-    facts->policy = stored->policy();
+    chains->push_back({CatalogLink(
+        read, [facts](const catalogpb::ReadReply& reply) { facts->policy = reply.policy(); })});
   }
   for (const catalogpb::Setting& setting : wanted.settings) {
     read.set_get_setting(setting.kind());
-    const auto stored = cluster.Ask(objects::calls::kRead, read);
-    if (!stored.ok()) return stored.status();
-    facts->settings[setting.kind()] = stored->setting();
+    const auto take = [facts, kind = setting.kind()](const catalogpb::ReadReply& reply) {
+      facts->settings[kind] = reply.setting();
+    };
+    chains->push_back({CatalogLink(read, take)});
   }
+}
+
+// Lists the keys, and adds the calls that try their secrets.
+Status ReadKeys(const Declaration& all, BlockingClient& cluster, ObjectFacts* facts,
+                std::vector<Chain>* chains) {
+  catalogpb::Read list;
+  list.set_list_access_keys(true);
+  const auto listed = cluster.Ask(objects::calls::kRead, list);
+  if (!listed.ok()) return listed.status();
+  facts->keys.assign(listed->access_keys().begin(), listed->access_keys().end());
+  std::set<std::string_view> ids;
+  for (const catalogpb::AccessKey& key : facts->keys) ids.insert(key.id());
+  const auto prove = [&](const std::string& id, const std::string& secret, const auto& works) {
+    if (!ids.contains(id)) return;
+    catalogpb::Read read;
+    read.set_get_access_key(true);
+    read.mutable_caller()->set_access_key(id);
+    read.mutable_caller()->set_key_serial(objects::SerialOfSecret(secret));
+    chains->push_back({CatalogLink(read, [works](const catalogpb::ReadReply& proof) {
+      if (proof.outcome() == catalogpb::OK) works();
+    })});
+  };
+  for (const Key& wanted : all.keys) {
+    prove(wanted.key.id(), wanted.key.secret(),
+          [facts, &wanted] { facts->working_keys.insert(wanted.name); });
+  }
+  prove(objects::kDefaultKeyIdAndSecret, objects::kDefaultKeyIdAndSecret,
+        [facts] { facts->default_key_works = true; });
   return OkStatus();
 }
 
-Result<bool> KeyWorks(RootClient& cluster, const ObjectFacts& facts, const std::string& id,
-                      const std::string& secret) {
-  if (std::ranges::count(facts.keys, id, &catalogpb::AccessKey::id) == 0) return false;
-  catalogpb::Read read;
-  read.set_get_access_key(true);
-  read.mutable_caller()->set_access_key(id);
-  read.mutable_caller()->set_key_serial(objects::SerialOfSecret(secret));
-  const auto proof = cluster.Ask(objects::calls::kRead, read);
-  if (!proof.ok()) return proof.status();
-  return proof->outcome() == catalogpb::OK;
-}
-
-Status ReadKeys(const Declaration& all, RootClient& cluster, ObjectFacts* facts) {
-  catalogpb::Read read;
-  read.set_list_access_keys(true);
-  const auto listed = cluster.Ask(objects::calls::kRead, read);
-  if (!listed.ok()) return listed.status();
-  facts->keys.assign(listed->access_keys().begin(), listed->access_keys().end());
-  for (const Key& wanted : all.keys) {
-    const Result<bool> works = KeyWorks(cluster, *facts, wanted.key.id(), wanted.key.secret());
-    if (!works.ok()) return works.status();
-    if (*works) facts->working_keys.insert(wanted.name);
-  }
-  const Result<bool> guessable =
-      KeyWorks(cluster, *facts, objects::kDefaultKeyIdAndSecret, objects::kDefaultKeyIdAndSecret);
-  facts->default_key_works = guessable.ok() && *guessable;
-  return guessable.status();
-}
-
-Status ReadObjects(const Declaration& all, RootClient& cluster, ObjectFacts* facts) {
+Status ReadObjects(const Declaration& all, BlockingClient& cluster, ObjectFacts* facts) {
   if (all.webhooks.empty() && all.buckets.empty() && !all.mentions_keys()) return OkStatus();
   catalogpb::Read read;
   read.set_list_buckets(true);
   const auto listed = cluster.Ask(objects::calls::kRead, read);
   if (!listed.ok()) return listed.status();
+  for (const Bucket& bucket : all.buckets) facts->buckets.try_emplace(bucket.name);
   for (const catalogpb::Bucket& bucket : listed->buckets()) {
+    if (const auto found = facts->buckets.find(bucket.name()); found != facts->buckets.end())
+      found->second.bucket = bucket;
     facts->bucket_names.insert(bucket.name());
     if (bucket.objects() > 0 || bucket.versions() > 0) facts->has_objects = true;
   }
   if (Status s = ReadWebhooks(all, cluster, facts); !s.ok()) return s;
+  std::vector<Chain> chains;
+  if (Status s = all.mentions_keys() ? ReadKeys(all, cluster, facts, &chains) : OkStatus(); !s.ok())
+    return s;
   for (const Bucket& bucket : all.buckets) {
-    BucketFacts& found = facts->buckets[bucket.name];
-    if (!facts->bucket_names.contains(bucket.name)) continue;
-    if (Status s = ReadBucket(bucket, cluster, &found); !s.ok()) return s;
+    if (facts->bucket_names.contains(bucket.name))
+      AskForSettings(bucket, &facts->buckets[bucket.name], &chains);
   }
-  return all.mentions_keys() ? ReadKeys(all, cluster, facts) : OkStatus();
+  return RunChains(std::move(chains), cluster);
 }
 
 }  // namespace
 
-Result<cairnpb::StoreList> ListStores(RootClient& cluster) {
+Result<cairnpb::StoreList> ListStores(BlockingClient& cluster) {
   auto list = cluster.Ask(frontend::kListStoresCall);
   if (list.ok() && list->outdated())
     return Status(StatusCode::kUnavailable, "the cluster has no leader");
   return list;
 }
 
-Result<Facts> ReadFacts(const Declaration& all, RootClient& cluster) {
+Result<Facts> ReadFacts(const Declaration& all, BlockingClient& cluster) {
   Facts facts;
   if (Status s = ReadUsers(all, cluster, &facts.users); !s.ok()) return s;
   if (Status s = CompareSettings(all.settings, cluster, &facts.settings); !s.ok()) return s;

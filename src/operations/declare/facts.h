@@ -9,8 +9,8 @@
 #include "proto/cairn/stores.pb.h"
 #include "src/operations/declare/declaration.h"
 
-namespace cairn::frontend {
-class RootClient;
+namespace cairn::client {
+class BlockingClient;
 }
 
 namespace cairn::declare {
@@ -55,7 +55,7 @@ struct Facts {
 };
 
 // These change nothing.
-Result<Facts> ReadFacts(const Declaration& all, frontend::RootClient& cluster);
-Result<cairnpb::StoreList> ListStores(frontend::RootClient& cluster);
+Result<Facts> ReadFacts(const Declaration& all, client::BlockingClient& cluster);
+Result<cairnpb::StoreList> ListStores(client::BlockingClient& cluster);
 
 }  // namespace cairn::declare

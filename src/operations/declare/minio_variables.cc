@@ -161,6 +161,7 @@ class VariableReader {
     // In a compose file's list of variables, quotes become part of the value.
     const std::vector<std::string> items =
         absl::StrSplit(First({variable}), absl::ByAnyChar(",; \t\r\n\"'"), absl::SkipEmpty());
+    std::set<std::string> names;
     for (const std::string& item : items) {
       const auto refuse = [&](const std::string& why) {
         return Invalid(variable + ": " + Quoted(item) + ": " + why);
@@ -175,8 +176,7 @@ class VariableReader {
         if (!policy.ok()) return refuse(policy.status().message());
         bucket.policy = *policy;
       }
-      if (std::ranges::count(buckets, bucket.name, &Named::name) == 0)
-        buckets.push_back(std::move(bucket));
+      if (names.insert(bucket.name).second) buckets.push_back(std::move(bucket));
     }
     return OkStatus();
   }

@@ -12,9 +12,9 @@ Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& l
   if (!facts.settings.refusal.empty())
     return Invalid(all.settings.where + ": " + facts.settings.refusal);
   if (!facts.settings.differing.empty()) {
-    plan.steps.push_back({all.settings.where,
-                          "change the settings " + Join(facts.settings.differing, ", "),
-                          {ChangeSettings{all.settings.values}}});
+    plan.BeginStage();
+    plan.Add(all.settings.where, "change the settings " + Join(facts.settings.differing, ", "),
+             {ChangeSettings{all.settings.values}});
   }
   if (Status s = PlanStores(all, facts.stores, &plan); !s.ok()) return s;
   if (Status s = PlanObjects(all, facts.objects, &plan); !s.ok()) return s;
@@ -23,8 +23,9 @@ Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& l
 
 Status CheckLimit(const Named& thing, size_t count, size_t limit, const std::string& things) {
   if (count <= limit) return OkStatus();
-  return Conflict(thing, "a cluster has at most " + std::to_string(limit) + " " + things +
-                             "; declare fewer, or remove some that exist");
+  return {StatusCode::kOutOfRange, thing.where + ": a cluster has at most " +
+                                       std::to_string(limit) + " " + things +
+                                       "; declare fewer, or remove some that exist"};
 }
 
 std::string QuotaText(uint64_t bytes) { return bytes == 0 ? "none" : client::SizeCell(bytes).text; }

@@ -1,8 +1,10 @@
 // Plan: the steps from a cluster's Facts to a Declaration. Nothing here calls the cluster, or prints.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -13,15 +15,11 @@
 
 namespace cairn::declare {
 
-// As users::UserCalls::Change takes it, with one to three fields.
+// As users::UserCalls::Change takes it.
 struct AuthCall {
   std::string method;
   std::vector<std::string> fields;
   Reason harmless = Reason::kNone;
-};
-struct Grant {
-  std::string role;
-  auth::Permission permission;
 };
 struct CloseCluster {};
 struct ChangeSettings {
@@ -31,25 +29,45 @@ struct ChangeStore {
   Store store;
   bool creates = false;  // false: it sets the quota
 };
-struct AwaitStore {
-  Store store;
+// Alone in its stage.
+struct AwaitStores {
+  std::vector<Store> stores;
 };
-using Action = std::variant<AuthCall, Grant, CloseCluster, ChangeSettings, ChangeStore, AwaitStore,
-                            catalogpb::Webhook, catalogpb::Write>;
+using Action = std::variant<AuthCall, CloseCluster, ChangeSettings, ChangeStore, AwaitStores,
+                            catalogpb::Write>;
+
+// The earlier steps that a step must wait for.
+enum class After : uint8_t {
+  kAll,       // it begins a stage
+  kStages,    // those of earlier stages; it begins a chain, and a stage's chains run side by side
+  kPrevious,  // also those of its chain
+};
 
 struct Step {
   std::string where;
   std::string text;  // such as "create the bucket a"; empty: nobody can tell if it changes anything
   std::vector<Action> actions;
+  After after = After::kAll;
 };
 
 struct Plan {
   std::vector<Step> steps;
   std::vector<std::string> warnings;
 
-  void Add(const Named& thing, std::string text, Action action) {
-    steps.push_back({thing.where, std::move(text), {std::move(action)}});
+  // These concern the next step that is added.
+  void BeginStage() { next_ = After::kAll; }
+  void BeginChain() { next_ = std::min(next_, After::kStages); }
+
+  void Add(const std::string& where, std::string text, std::vector<Action> actions) {
+    steps.push_back(
+        {where, std::move(text), std::move(actions), std::exchange(next_, After::kPrevious)});
   }
+  void Add(const Named& thing, std::string text, Action action) {
+    Add(thing.where, std::move(text), std::vector{std::move(action)});
+  }
+
+ private:
+  After next_ = After::kAll;
 };
 
 // The command's own, if it has one. No step may lock it out.
@@ -60,8 +78,8 @@ struct Login {
 // An error names the line that does not fit the cluster.
 Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& login);
 
-// Whether the store has a leader and its declared quota.
-bool Serves(const cairnpb::StoreList& list, const Store& store);
+// The first that lacks a leader or its declared quota, or null.
+const Store* FirstNotServing(const cairnpb::StoreList& list, const std::vector<Store>& stores);
 
 // The parts of MakePlan.
 Status PlanUsers(const Declaration& all, const UserFacts& facts, const Login& login, Plan* plan);
@@ -71,7 +89,7 @@ Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan)
 inline Status Conflict(const Named& thing, const std::string& why) {
   return Invalid(thing.where + ": " + why);
 }
-// `count` includes `thing`, and those that exist.
+// `count` includes `thing`, and those that exist. The error is OutOfRange.
 Status CheckLimit(const Named& thing, size_t count, size_t limit, const std::string& things);
 std::string QuotaText(uint64_t bytes);
 

@@ -8,6 +8,7 @@
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
+#include "src/operations/declare/key_index.h"
 #include "src/operations/declare/plan.h"
 
 namespace cairn::declare {
@@ -61,12 +62,16 @@ class ObjectsPlanner {
     for (const Webhook& wanted : webhooks) {
       if (facts_.same_webhooks.contains(wanted.name)) continue;
       const std::string verb = facts_.webhook_names.contains(wanted.name) ? "update" : "create";
-      plan_.Add(wanted, verb + " the webhook " + wanted.name, wanted.webhook);
+      catalogpb::Write write;
+      *write.mutable_events()->mutable_set_webhook() = wanted.webhook;
+      plan_.BeginChain();
+      plan_.Add(wanted, verb + " the webhook " + wanted.name, write);
     }
     return CheckRoomFor(webhooks, facts_.webhook_names, objects::kMaxWebhooks, "webhooks");
   }
 
   Status PlanBucket(const Bucket& wanted) {
+    plan_.BeginChain();
     const size_t earlier_steps = plan_.steps.size();
     const auto found = facts_.buckets.find(wanted.name);
     BucketFacts stored = found != facts_.buckets.end() ? found->second : BucketFacts();
@@ -100,17 +105,23 @@ class ObjectsPlanner {
 
   Status PlanKeys(const Declaration& all) {
     std::vector<catalogpb::AccessKey> keys = facts_.keys;
+    plan_.BeginStage();
     PlanDefaultKey(all, &keys);
+    plan_.BeginStage();
+    KeyIndex index;
+    for (size_t i = 0; i < keys.size(); ++i) index.Add(keys[i], i);
     size_t count = keys.size();
     for (const Key& wanted : all.keys) {
       const catalogpb::AccessKey* present = nullptr;
-      for (const catalogpb::AccessKey& key : keys) {
+      for (const size_t place : index.Like(wanted.key)) {
+        const catalogpb::AccessKey& key = keys[place];
         if (Collide(key, wanted.key))
           return Conflict(wanted, "the key " + Quoted(key.name()) + " has this id or name already");
         if (key.name() == wanted.name) present = &key;
       }
       if (present == nullptr) ++count;
       if (Status s = CheckLimit(wanted, count, objects::kMaxAccessKeys, "keys"); !s.ok()) return s;
+      plan_.BeginChain();
       if (Status s = PlanKey(wanted, present); !s.ok()) return s;
     }
     return OkStatus();
@@ -240,6 +251,7 @@ Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan)
       !s.ok())
     return s;
   ObjectsPlanner planner(facts, plan);
+  plan->BeginStage();
   if (Status s = planner.PlanWebhooks(all.webhooks); !s.ok()) return s;
   for (const Bucket& bucket : all.buckets) {
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;

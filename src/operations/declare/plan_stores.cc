@@ -1,6 +1,6 @@
 // Plans stores, volumes and file systems.
-#include <algorithm>
 #include <array>
+#include <map>
 
 #include "proto/cairn/stores.pb.h"
 #include "src/cluster/placement/limits.h"
@@ -19,10 +19,19 @@ constexpr auto kStoreKinds = std::to_array<StoreKind>({{placement::kEtcdKind, "s
                                                        {placement::kVolumeKind, "volume"},
                                                        {"file_system", "file system"}});
 
-const cairnpb::Store* FindStore(const cairnpb::StoreList& list, const std::string& name) {
-  const auto found = std::ranges::find(list.stores(), name, &cairnpb::Store::name);
-  return found != list.stores().end() ? &*found : nullptr;
-}
+class StoresByName {
+ public:
+  explicit StoresByName(const cairnpb::StoreList& list) {
+    for (const cairnpb::Store& store : list.stores()) stores_.emplace(store.name(), &store);
+  }
+  const cairnpb::Store* Find(const std::string& name) const {
+    const auto found = stores_.find(name);
+    return found != stores_.end() ? found->second : nullptr;
+  }
+
+ private:
+  std::map<std::string_view, const cairnpb::Store*> stores_;
+};
 
 size_t CountNamedStores(const cairnpb::StoreList& list) {
   size_t count = 0;
@@ -49,17 +58,24 @@ Status CheckKind(const cairnpb::Store& present, const Store& wanted, const Store
 
 }  // namespace
 
-bool Serves(const cairnpb::StoreList& list, const Store& store) {
-  const cairnpb::Store* present = FindStore(list, store.name);
-  return present != nullptr && present->has_leader() && HasQuota(*present, store);
+const Store* FirstNotServing(const cairnpb::StoreList& list, const std::vector<Store>& stores) {
+  const StoresByName listed(list);
+  for (const Store& store : stores) {
+    const cairnpb::Store* present = listed.Find(store.name);
+    if (present == nullptr || !present->has_leader() || !HasQuota(*present, store)) return &store;
+  }
+  return nullptr;
 }
 
 Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* plan) {
-  std::vector<const Store*> awaited;
+  const StoresByName listed(list);
+  std::vector<Store> awaited;
+  // They form one chain, because the place of each new store depends on those before it.
+  plan->BeginStage();
   size_t count = CountNamedStores(list);
   for (const Store& store : all.stores) {
     const StoreKind& kind = kStoreKinds.at(static_cast<size_t>(store.kind));
-    const cairnpb::Store* present = FindStore(list, store.name);
+    const cairnpb::Store* present = listed.Find(store.name);
     const bool creates = present == nullptr;
     if (creates) count += store.sharded == true ? 2U : 1U;
     if (Status s = creates ? CheckLimit(store, count, placement::kMaxStores, "stores and shards")
@@ -74,9 +90,10 @@ Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* 
                       : "set the quota of " + what + " to " + quota,
               ChangeStore{store, creates});
     // A store whose members are all down tells no quota. It must not keep this pod from being ready.
-    if (creates || present->has_leader()) awaited.push_back(&store);
+    if (creates || present->has_leader()) awaited.push_back(store);
   }
-  for (const Store* store : awaited) plan->Add(*store, "", AwaitStore{*store});
+  plan->BeginStage();
+  if (!awaited.empty()) plan->Add(awaited.front(), "", AwaitStores{awaited});
   return OkStatus();
 }
 

@@ -116,6 +116,29 @@ TEST_F(ApplyPlanTest, ANewClusterIsClosedFirstAndGetsItsKeysLast) {
                   "set a public policy for the bucket photos", "create the key gallery"));
 }
 
+TEST_F(ApplyPlanTest, OnlyStepsThatDoNotNeedEachOtherRunSideBySide) {
+  Declare(R"(
+closed: {root-password-env: SECRET}
+roles: {r1: {permissions: [read bucket:aaa, read bucket:bbb]}, r2: {}}
+users: {u1: {roles: [r1, r1], permissions: [read bucket:aaa]}, u2: {}}
+stores: [s1, s2]
+buckets: {aaa: {versioning: true}, bbb: {}}
+keys: {key1: {secret-env: SECRET}, key2: {secret-env: SECRET}}
+)");
+  std::string shape;  // the first letter of each step; a bar parts stages, and a blank chains
+  for (const Step& step : Planned().steps) {
+    if (step.after != After::kPrevious) shape += step.after == After::kAll ? '|' : ' ';
+    shape += step.text.empty() ? '-' : step.text[0];
+  }
+  EXPECT_EQ(shape, "|c|c c|cg- c|g g g|cc|-|ce c|c c");
+}
+
+TEST_F(ApplyPlanTest, ADeclaredKeyCannotTakeTheIdOfAnother) {
+  HaveShop();
+  Declare("keys: {other: {id: gallery, secret-env: SECRET}}");
+  EXPECT_THAT(Refusal(), HasSubstr("has this id or name already"));
+}
+
 TEST_F(ApplyPlanTest, ASecondApplyPlansNothing) {
   HaveShop();
   EXPECT_THAT(Texts(), IsEmpty());
@@ -183,6 +206,7 @@ TEST_F(ApplyPlanTest, AShardedStoreNeedsRoomForItsShard) {
   EXPECT_EQ(Refusal(), "");
   Declare("stores: {last: {sharded: true}}");
   EXPECT_THAT(Refusal(), HasSubstr("a cluster has at most"));
+  EXPECT_EQ(MakePlan(all_, facts_, login_).status().code(), StatusCode::kOutOfRange);
 }
 
 TEST_F(ApplyPlanTest, APublicAccessBlockWinsOverAPublicPolicy) {

@@ -1,5 +1,5 @@
 // Plans the closing of the cluster, roles, users and their permissions.
-#include <algorithm>
+#include <set>
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
@@ -11,8 +11,11 @@
 namespace cairn::declare {
 namespace {
 
-bool Lists(const std::vector<std::string>& names, const std::string& name) {
-  return std::ranges::count(names, name) > 0;
+template <class Thing>
+std::set<std::string_view> NamesOf(const std::vector<Thing>& things) {
+  std::set<std::string_view> names;
+  for (const Thing& thing : things) names.insert(thing.name);
+  return names;
 }
 
 class UsersPlanner {
@@ -23,14 +26,21 @@ class UsersPlanner {
   Status Run() {
     if (Status s = all_.root && !facts_.closed ? PlanClosing(*all_.root) : OkStatus(); !s.ok())
       return s;
+    plan_.BeginStage();
     for (const Role& role : all_.roles) {
+      plan_.BeginChain();
       if (!facts_.permissions_of_role.contains(role.name))
         plan_.Add(role, "create the role " + role.name, AuthCall{"RoleAdd", {role.name}});
-      PlanPermissions(role, role.name);
     }
+    plan_.BeginStage();
     for (const User& user : all_.users) {
+      plan_.BeginChain();
       if (Status s = PlanUser(user); !s.ok()) return s;
     }
+    // A user's own role gets permissions only once the user has it: see PlanOwnRole.
+    plan_.BeginStage();
+    for (const Role& role : all_.roles) PlanPermissions(role, role.name);
+    for (const User& user : all_.users) PlanPermissions(user, users::OwnRole(user.name));
     for (const Key& key : all_.keys) {
       if (Status s = CheckUserOf(key); !s.ok()) return s;
     }
@@ -51,7 +61,7 @@ class UsersPlanner {
                  AuthCall{"UserGrantRole", {root.name, root.name}}};
     }
     actions.emplace_back(CloseCluster{});
-    plan_.steps.push_back({root.where, "close the cluster", std::move(actions)});
+    plan_.Add(root.where, "close the cluster", std::move(actions));
     return OkStatus();
   }
 
@@ -77,11 +87,15 @@ class UsersPlanner {
   }
 
   void PlanPermissions(const Role& wanted, const std::string& role) {
-    const std::vector<auth::Permission> present = PermissionsOf(role);
+    std::set<std::string> present;
+    for (const auth::Permission& each : PermissionsOf(role))
+      present.insert(users::PermissionField(each));
     for (const auth::Permission& each : wanted.permissions) {
-      if (std::ranges::count(present, each) > 0) continue;
+      const std::string field = users::PermissionField(each);
+      if (present.contains(field)) continue;
+      plan_.BeginChain();
       plan_.Add(wanted, "grant " + users::DescribeRight(each) + " to " + wanted.name,
-                Grant{role, each});
+                AuthCall{"RoleGrantPermission", {role, field}});
     }
   }
 
@@ -91,18 +105,17 @@ class UsersPlanner {
           user,
           "an earlier user of this name has left permissions behind; run `cairn user rm role:" +
               own + "`");
-    plan_.steps.push_back({user.where,
-                           "",
-                           {AuthCall{"RoleAdd", {own}, Reason::kRoleExists},
-                            AuthCall{"UserGrantRole", {user.name, own}}}});
+    plan_.Add(user.where, "",
+              {AuthCall{"RoleAdd", {own}, Reason::kRoleExists},
+               AuthCall{"UserGrantRole", {user.name, own}}});
     return OkStatus();
   }
 
   Status PlanUser(const User& user) {
-    std::vector<std::string> roles;
+    std::set<std::string_view> roles;
     if (const auto found = facts_.roles_of_user.find(user.name);
         found != facts_.roles_of_user.end()) {
-      roles = found->second;
+      roles.insert(found->second.begin(), found->second.end());
       if (Status s = user.password ? PlanPassword(user, *user.password) : OkStatus(); !s.ok())
         return s;
     } else {
@@ -113,18 +126,16 @@ class UsersPlanner {
                          {user.name, user.password.value_or(""), options.SerializeAsString()}});
     }
     for (const std::string& role : user.roles) {
-      if (Lists(roles, role)) continue;
+      if (!roles.insert(role).second) continue;
       if (role != auth::kRoot && !facts_.permissions_of_role.contains(role) &&
-          std::ranges::count(all_.roles, role, &Named::name) == 0)
+          !declared_roles_.contains(role))
         return Conflict(user, "there is no role " + Quoted(role) + "; declare it under `roles`");
       plan_.Add(user, "give the role " + role + " to " + user.name,
                 AuthCall{"UserGrantRole", {user.name, role}});
     }
     if (user.permissions.empty()) return OkStatus();
     const std::string own = users::OwnRole(user.name);
-    if (Status s = Lists(roles, own) ? OkStatus() : PlanOwnRole(user, own); !s.ok()) return s;
-    PlanPermissions(user, own);
-    return OkStatus();
+    return roles.contains(own) ? OkStatus() : PlanOwnRole(user, own);
   }
 
   Status CheckUserOf(const Key& key) const {
@@ -134,7 +145,7 @@ class UsersPlanner {
       return Conflict(
           key, "a user's key needs a closed cluster; declare `closed`, or run `cairn user close`");
     if (user == auth::kRoot || facts_.roles_of_user.contains(user) ||
-        std::ranges::count(all_.users, user, &Named::name) > 0)
+        declared_users_.contains(user))
       return OkStatus();
     return Conflict(key, "there is no user " + Quoted(user) + "; declare it under `users`");
   }
@@ -143,6 +154,8 @@ class UsersPlanner {
   const UserFacts& facts_;
   const Login& login_;
   Plan& plan_;
+  const std::set<std::string_view> declared_roles_ = NamesOf(all_.roles),
+                                   declared_users_ = NamesOf(all_.users);
 };
 
 }  // namespace

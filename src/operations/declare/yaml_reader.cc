@@ -43,6 +43,19 @@ void YamlReader::Check(const Item& item, const Status& status) {
   if (!status.ok()) Refuse(item, status.message());
 }
 
+bool YamlReader::Spend(const Item& item, size_t bytes) {
+  constexpr size_t kMostBytes = 16 << 20;
+  spent_bytes_ += bytes;
+  if (spent_bytes_ > kMostBytes)
+    Refuse(item, "with its aliases and the files that it names, this exceeds 16 MiB; split it");
+  return status_.ok();
+}
+
+bool YamlReader::SpendOn(const Item& item) {
+  constexpr size_t kBytesOfItem = 32;
+  return Spend(item, kBytesOfItem + item.name.size() + item.value.Scalar().size());
+}
+
 YamlReader::Item YamlReader::Parse(std::string_view text) {
   const Result<YAML::Node> root = config::ParseYamlDocument(text);
   if (!root.ok()) {
@@ -56,7 +69,7 @@ YamlReader::Item YamlReader::Parse(std::string_view text) {
 
 std::vector<YamlReader::Item> YamlReader::Entries(const Item* item) {
   std::vector<Item> entries;
-  if (item == nullptr || item->value.IsNull()) return entries;
+  if (item == nullptr || item->value.IsNull() || !status_.ok()) return entries;
   const std::string advice =
       item->name + " needs lines of the form `NAME:`, each with its settings indented below";
   if (item->value.IsScalar()) Refuse(*item, advice);
@@ -70,6 +83,7 @@ std::vector<YamlReader::Item> YamlReader::Entries(const Item* item) {
     const Item& entry = entries.back();
     if (entry.name.empty()) Refuse(entry, advice);
     if (!names.insert(entry.name).second) Refuse(entry, Quoted(entry.name) + " comes twice");
+    if (!SpendOn(entry)) return {};
   }
   return entries;
 }
@@ -93,11 +107,13 @@ YamlReader::Fields YamlReader::FieldsOf(const Item& item, std::string_view known
 }
 
 std::vector<YamlReader::Item> YamlReader::List(const Item* item) {
-  if (item == nullptr) return {};
+  if (item == nullptr || !status_.ok()) return {};
   if (!item->value.IsSequence()) return {*item};
   std::vector<Item> items;
-  for (const auto& each : item->value)
+  for (const auto& each : item->value) {
     items.push_back({item->name, each, each.IsNull() ? item->line : each.Mark().line + 1});
+    if (!SpendOn(items.back())) return {};
+  }
   return items;
 }
 
@@ -127,10 +143,7 @@ std::optional<uint64_t> YamlReader::Quota(const Item* item) {
 
 bool YamlReader::MayDescend(const Item& item, int depth) {
   constexpr int kMostDepth = 12;
-  constexpr size_t kMostBytes = 16 << 20, kBytesOfNode = 32;
-  converted_bytes_ += kBytesOfNode + item.name.size() + item.value.Scalar().size();
-  if (depth > kMostDepth || converted_bytes_ > kMostBytes)
-    Refuse(item, "this is too deep or too large");
+  if (depth > kMostDepth) Refuse(item, "this is too deep");
   if (item.value.IsNull()) Refuse(item, item.name + " has no value");
   return status_.ok();
 }

@@ -1,5 +1,8 @@
 // YamlReader: takes values out of a YAML or JSON file. After a mistake it reads on with empty values,
 // and keeps the first error. So its callers need not check each step.
+//
+// Aliases can make a short file endless. So each item that it hands out counts towards one limit, and
+// after a mistake all maps and lists are empty.
 #pragma once
 
 #include <yaml-cpp/yaml.h>
@@ -38,6 +41,9 @@ class YamlReader {
   void Refuse(const Item& item, const std::string& why);
   void Check(const Item& item, const Status& status);
 
+  // Counts bytes towards the limit. False: the file is refused, for this or another reason.
+  bool Spend(const Item& item, size_t bytes);
+
   Item Parse(std::string_view text);
   // `known` has the allowed names, with blanks between.
   Fields FieldsOf(const Item& item, std::string_view known);
@@ -55,12 +61,12 @@ class YamlReader {
   s3::XmlElement Xml(const Item& item, int depth = 0);
 
  private:
-  // Aliases can make a short file endless.
+  bool SpendOn(const Item& item);
   bool MayDescend(const Item& item, int depth);
 
   const std::string path_;
   Status status_;
-  size_t converted_bytes_ = 0;
+  size_t spent_bytes_ = 0;
 };
 
 }  // namespace cairn::declare

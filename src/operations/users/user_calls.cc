@@ -22,16 +22,6 @@
 namespace cairn::users {
 namespace {
 
-// Each answer has a header, and then one list.
-Result<std::vector<std::string>> ListIn(const Result<std::string>& answer) {
-  if (!answer.ok()) return answer.status();
-  std::vector<std::string> items;
-  for (ProtoReader reader(*answer); reader.Next();) {
-    if (reader.key() == ProtoKey(2, ProtoType::kBytes)) items.emplace_back(reader.bytes());
-  }
-  return items;
-}
-
 client::Listing::Cell ListCell(std::vector<std::string> items) {
   const std::string shown = items.empty() ? "-" : monitor::Printable(Join(items, ", "));
   for (std::string& item : items) item = Quoted(item);
@@ -46,12 +36,53 @@ bool AskIfKeysOpenFiles(UserCalls& calls) {
 
 }  // namespace
 
-Result<std::string> UserCalls::Call(std::string_view method,
-                                    std::initializer_list<std::string_view> fields) {
+std::string AuthPath(std::string_view method) {
+  return "/etcdserverpb.Auth/" + std::string(method);
+}
+
+std::string AuthRequest(std::span<const std::string> fields) {
   std::string request;
   uint32_t number = 0;
-  for (const std::string_view field : fields) ProtoWriter(&request).Bytes(++number, field);
-  return cluster_.Tell("/etcdserverpb.Auth/" + std::string(method), request);
+  for (const std::string& field : fields) ProtoWriter(&request).Bytes(++number, field);
+  return request;
+}
+
+std::string PermissionField(const auth::Permission& permission) {
+  authpb::Permission message;
+  message.set_permtype(static_cast<authpb::Permission::Type>(permission.access));
+  message.set_key(permission.key);
+  message.set_range_end(permission.range_end);
+  return message.SerializeAsString();
+}
+
+// Each answer has a header, and then one list.
+Result<std::vector<std::string>> ListIn(const Result<std::string>& answer) {
+  if (!answer.ok()) return answer.status();
+  std::vector<std::string> items;
+  for (ProtoReader reader(*answer); reader.Next();) {
+    if (reader.key() == ProtoKey(2, ProtoType::kBytes)) items.emplace_back(reader.bytes());
+  }
+  return items;
+}
+
+Result<std::vector<auth::Permission>> PermissionsIn(const Result<std::string>& answer) {
+  const auto encoded = ListIn(answer);
+  if (!encoded.ok()) return encoded.status();
+  std::vector<auth::Permission> permissions;
+  for (const std::string& bytes : *encoded) {
+    authpb::Permission given;
+    if (!given.ParseFromString(bytes))
+      return Status(StatusCode::kInternal, "a role cannot be read");
+    permissions.push_back(
+        {static_cast<auth::Access>(given.permtype()), given.key(), given.range_end()});
+  }
+  return permissions;
+}
+
+Result<std::string> UserCalls::Call(std::string_view method,
+                                    std::initializer_list<std::string_view> fields) {
+  return cluster_.Tell(AuthPath(method),
+                       AuthRequest(std::vector<std::string>(fields.begin(), fields.end())));
 }
 
 Status UserCalls::Begin() {
@@ -69,17 +100,7 @@ Result<std::vector<std::string>> UserCalls::RolesOf(const std::string& user) {
 }
 
 Result<std::vector<auth::Permission>> UserCalls::PermissionsOf(const std::string& role) {
-  const auto encoded = ListIn(Call("RoleGet", {role}));
-  if (!encoded.ok()) return encoded.status();
-  std::vector<auth::Permission> permissions;
-  for (const std::string& bytes : *encoded) {
-    authpb::Permission given;
-    if (!given.ParseFromString(bytes))
-      return Status(StatusCode::kInternal, "a role cannot be read");
-    permissions.push_back(
-        {static_cast<auth::Access>(given.permtype()), given.key(), given.range_end()});
-  }
-  return permissions;
+  return PermissionsIn(Call("RoleGet", {role}));
 }
 
 Result<client::Listing> UserCalls::Describe(const std::vector<std::string>& names,
@@ -125,11 +146,7 @@ Status UserCalls::Change(std::string_view method, std::initializer_list<std::str
 }
 
 Status UserCalls::Grant(const std::string& role, const auth::Permission& permission) {
-  authpb::Permission message;
-  message.set_permtype(static_cast<authpb::Permission::Type>(permission.access));
-  message.set_key(permission.key);
-  message.set_range_end(permission.range_end);
-  return Change("RoleGrantPermission", {role, message.SerializeAsString()});
+  return Change("RoleGrantPermission", {role, PermissionField(permission)});
 }
 
 Result<std::string> NewPassword(const frontend::Invocation& call, const std::string& user) {

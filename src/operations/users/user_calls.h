@@ -3,6 +3,7 @@
 
 #include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,15 @@ namespace cairn::users {
 
 // etcd gives permissions only to roles. The rights of one user are in a role of this name.
 inline std::string OwnRole(const std::string& user) { return "user:" + user; }
+
+// For code that makes the calls itself. `fields` are those of the request, from number 1 on.
+std::string AuthPath(std::string_view method);
+std::string AuthRequest(std::span<const std::string> fields);
+std::string PermissionField(const auth::Permission& permission);
+// Of UserList, RoleList or UserGet.
+Result<std::vector<std::string>> ListIn(const Result<std::string>& answer);
+// Of RoleGet.
+Result<std::vector<auth::Permission>> PermissionsIn(const Result<std::string>& answer);
 
 class UserCalls {
  public:
