@@ -16,6 +16,7 @@ namespace cairn::jobs {
 namespace {
 
 constexpr size_t kMaxSortBytes = size_t{2} << 30;  // offsets have 32 bits
+constexpr size_t kFirstSortBytes = 256 << 10;
 constexpr size_t kMaxFoldSlots = size_t{1} << 18;
 // After each so many stored records, folding stops if it has saved less than a sixteenth.
 constexpr uint32_t kFoldTrialRecords = 1 << 14;
@@ -41,12 +42,19 @@ void AskForHugePages(char* memory, size_t bytes) {
 }  // namespace
 
 Sorter::Sorter(size_t memory_bytes, uint32_t partitions)
-    : last_(std::bit_floor(std::clamp<size_t>(memory_bytes / 64, 2, kMaxFoldSlots)), kNone),
-      slot_shift_(64 - std::countr_zero(last_.size())),
+    : slot_shift_(65 - static_cast<int>(std::bit_width(
+                           std::clamp<size_t>(memory_bytes / 64, 2, kMaxFoldSlots)))),
       capacity_(std::min(memory_bytes, kMaxSortBytes)),
-      memory_(capacity_),
-      partition_sizes_(partitions) {
-  AskForHugePages(memory_.data(), capacity_);
+      room_(std::min(capacity_, kFirstSortBytes)),
+      memory_(room_),
+      partition_sizes_(partitions) {}
+
+[[gnu::noinline]] void Sorter::TakeAllMemory() {
+  if (std::exchange(room_, capacity_) == capacity_) return;
+  Buffer all(capacity_);
+  AskForHugePages(all.data(), capacity_);
+  all.Append(memory_.view());
+  memory_ = std::move(all);
 }
 
 inline SortRecord Sorter::RecordAt(uint32_t offset) {
@@ -77,7 +85,10 @@ inline bool Sorter::MaybeFold(uint32_t offset, const KeyValue& record) {
 bool Sorter::MaybeStore(const KeyValue& record, uint32_t partition) {
   const size_t bytes = sizeof(Header) + record.key.size() + record.value.size();
   const size_t needed = bytes + 2 * sizeof(Entry) * (size_t{records_} + 1);
-  if (memory_.size() + needed > capacity_ && records_ > 0) return false;
+  if (memory_.size() + needed > room_) [[unlikely]] {
+    TakeAllMemory();
+    if (memory_.size() + needed > capacity_ && records_ > 0) return false;
+  }
   StoreAs(memory_.Room(needed), Header{static_cast<uint32_t>(record.key.size()),
                                        static_cast<uint32_t>(record.value.size()), 1, partition});
   memory_.Commit(sizeof(Header));
@@ -95,6 +106,7 @@ size_t Sorter::Add(std::span<const KeyValue> batch, absl::FunctionRef<uint32_t(s
     while (taken < batch.size() && MaybeStore(batch[taken], partition(taken))) ++taken;
     return taken;
   }
+  if (last_.empty()) last_.assign(size_t{1} << (64 - slot_shift_), kNone);
   std::array<uint32_t*, kBatch> slots;
   for (size_t i = 0; i < batch.size(); ++i) {
     slots[i] = SlotOf(batch[i].key);
@@ -212,7 +224,7 @@ void Sorter::Drain(const TaskContext& context, RecordSink& out) {
     entries += std::exchange(size, 0);
   }
   memory_.Clear();
-  std::fill(last_.begin(), last_.end(), kNone);
+  last_.clear();
   records_ = 0;
   folded_ = 0;
   folding_ = true;

@@ -52,6 +52,7 @@ class Sorter {
   };
   static constexpr uint32_t kNone = UINT32_MAX;
 
+  void TakeAllMemory();
   uint32_t* SlotOf(std::string_view key);
   bool MaybeFold(uint32_t offset, const KeyValue& record);
   bool MaybeStore(const KeyValue& record, uint32_t partition);
@@ -63,9 +64,10 @@ class Sorter {
   // For entries with equal prefixes: queues them with their next bytes, if they have any.
   void Descend(Group group);
 
-  std::vector<uint32_t> last_;  // by the key's hash: the last record that was stored
+  std::vector<uint32_t> last_;  // by the key's hash: the last record stored; empty after Drain
   int slot_shift_;
   size_t capacity_;
+  size_t room_;    // a small task never asks for the whole capacity
   Buffer memory_;  // the records, and during Drain the index behind them
   std::vector<uint32_t> partition_sizes_;
   std::vector<Group> unsorted_;
