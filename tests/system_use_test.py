@@ -102,7 +102,12 @@ SYSTEM_ALLOWED = {
     "src/services/s3/link/append_command.cc": ({"poll.h", "unistd.h"}, "reads the command's stdin"),
     "src/services/jobs/sandbox/bubblewrap.cc":
         ({"filesystem", "sys/mman.h", "unistd.h"}, "looks at the real system, and hands bwrap a file in memory"),
-    "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits, and reads bwrap's error"),
+    "src/services/jobs/sandbox/launcher.cc":
+        ({"fcntl.h", "poll.h", "signal.h", "sys/prctl.h", "sys/socket.h", "sys/wait.h", "unistd.h"},
+         "the first process of a sandbox"),
+    "src/services/jobs/sandbox/leftovers.cc":
+        ({"fcntl.h", "sched.h", "sys/resource.h", "sys/statvfs.h", "sys/syscall.h", "unistd.h"}, "see launcher.cc"),
+    "src/services/jobs/sandbox/sandbox.cc": ({"sys/resource.h", "unistd.h"}, "names rlimits"),
     "src/services/jobs/wiring/worker_command.cc": ({"csignal"}, "the process itself: names of signals"),
     "src/operations/setup/installation.cc": ({"csignal"}, "names of signals"),
     "src/program/data_node/data_node_command.cc": ({"csignal"}, "the process itself: names of signals"),
@@ -115,10 +120,14 @@ SYSTEM_ALLOWED = {
          "the user's own files, stdin and stdout"),
     "src/services/s3/protocol/crc.cc": ({"sys/auxv.h"}, "which instructions an arm64 has; that changes no result"),
     "src/services/jobs/core/sorter.cc": ({"sys/mman.h"}, "advice on pages, which changes no result"),
+    "src/services/jobs/local/orphans.cc":
+        ({"fcntl.h", "sys/prctl.h", "sys/wait.h", "unistd.h"}, "the children of the command's own process"),
+    "src/services/jobs/local/orphans.h": ({"mutex"}, "see tasks.h"),
     "src/services/jobs/local/resources.cc": ({"unistd.h"}, "how much memory the machine has"),
     "src/services/jobs/local/tasks.h": ({"mutex"}, "a command with a thread for each core"),
     "src/services/jobs/programs/child_programs.cc": ({"filesystem"}, "the simulator has functions for programs"),
     "src/services/jobs/programs/diagnosis.cc": ({"filesystem", "sys/statvfs.h", "unistd.h"}, "see child_programs.cc"),
+    "src/services/jobs/programs/folder_reset.cc": ({"sys/stat.h", "sys/xattr.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/piped_child.cc":
         ({"fcntl.h", "poll.h", "signal.h", "unistd.h"}, "see child_programs.cc"),
     "src/services/jobs/programs/shipping.cc":

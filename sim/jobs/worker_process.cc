@@ -25,10 +25,13 @@ Status TakeMuchDisk(env::FileSystem& files, const jobs::AttemptSetup& setup) {
 
 class PlannedPrograms final : public jobs::AttemptPrograms {
  public:
-  PlannedPrograms(env::sim::Process& process, Plan& plan, const jobs::TaskIdentity& task)
+  PlannedPrograms(env::sim::Process& process, Shared& shared, Plan& plan,
+                  const jobs::AttemptSetup& setup)
       : process_(process),
+        shared_(shared),
         plan_(plan),
-        task_(jobs::TaskName(task)),
+        job_(setup.task.job),
+        task_(jobs::TaskName(setup.task)),
         log_bytes_(OneOf<size_t>(process.random(), {0, 0, 0, 10, 2000})),
         functions_(std::bind_front(&PlannedPrograms::Run, this),
                    plan.job.buffers.buffer_bytes / 2 + 1, plan.warning) {}
@@ -39,6 +42,17 @@ class PlannedPrograms final : public jobs::AttemptPrograms {
   }
   std::string Stderr() const override { return std::string(log_bytes_, 'e'); }
   std::string ReportedStatus() const override { return task_; }
+
+  // Those of bulky jobs are not kept, because each of their attempts must ask for the disk.
+  bool Reset() override { return !plan_.bulky && process_.random().Chance(0.9); }
+  void Continue(const jobs::AttemptSetup& setup) override {
+    ++shared_.counts["kept sandboxes"];
+    if (setup.task.job != job_ || (has_failed_ && setup.spec.max_skipped_records == 0)) {
+      shared_.violations.Report("sandbox", jobs::AttemptName(setup.task) + " has that of " + task_);
+    }
+    task_ = jobs::TaskName(setup.task);
+    has_run_ = false;
+  }
 
  private:
   Result<std::string> Run(jobs::Role role, std::string_view input, jobs::Counters& counters) {
@@ -52,14 +66,18 @@ class PlannedPrograms final : public jobs::AttemptPrograms {
       return output;
     }
     ++plan_.failures[task_];
+    has_failed_ = true;
     return Status(StatusCode::kAborted, "flaky");
   }
 
   env::sim::Process& process_;
+  Shared& shared_;
   Plan& plan_;
-  const std::string task_;
+  const std::string job_;
+  std::string task_;
   const size_t log_bytes_;
   bool has_run_ = false;
+  bool has_failed_ = false;
   jobs::FunctionPrograms functions_;
 };
 
@@ -172,7 +190,7 @@ Result<std::unique_ptr<jobs::AttemptPrograms>> WorkerProcess::MakePrograms(
     }
   }
   return std::unique_ptr<jobs::AttemptPrograms>(
-      std::make_unique<PlannedPrograms>(process_, plan, setup.task));
+      std::make_unique<PlannedPrograms>(process_, shared_, plan, setup));
 }
 
 }  // namespace cairn::sim::batch

@@ -21,8 +21,13 @@ namespace {
 
 constexpr base::MutationInfo kMutations[] = {
     {"jobs-binary-input-as-text", "a Parquet file is read as lines"},
+    {"jobs-changed-folder-reused",
+     "a task gets a folder whose modes or links the last one changed"},
     {"jobs-combined-files-lost", "a map gets only the first file of its split"},
+    {"jobs-daemon-outlives-program", "a kept sandbox keeps the processes of its last program"},
     {"jobs-disk-deadlock", "jobs wait for each other's disk for ever"},
+    {"jobs-failed-map-removes-others", "a failed map removes the file that its slot shares"},
+    {"jobs-folder-shared-with-daemon", "a local task gets a folder in which a daemon still works"},
     {"jobs-line-lost-at-edge", "a line at the edge of a split belongs to neither side"},
     {"jobs-loser-counts", "the counters of a refused attempt are added"},
     {"jobs-memory-overbooked", "tasks are placed without regard to memory"},
@@ -30,7 +35,10 @@ constexpr base::MutationInfo kMutations[] = {
     {"jobs-mixed-map-runs", "reducers go on although a map's second run has another output"},
     {"jobs-output-before-end", "the output is published before all reduces are done"},
     {"jobs-packed-input-as-text", "a compressed file is read without unpacking"},
+    {"jobs-share-a-sandbox", "a slot keeps its sandbox for another job"},
     {"jobs-two-attempts-accepted", "a second result of a task is accepted"},
+    {"jobs-used-sandbox-kept", "a sandbox is kept although a program has left state in the kernel"},
+    {"jobs-variables-of-last-attempt", "a map gets the variables of its slot's last map"},
     {"jobs-warning-lost", "a worker does not report the warnings of a task that succeeds"},
 };
 

@@ -188,6 +188,28 @@ class Sandbox(WithWorker):
         self.worker.start()
         self.assertEqual([path for path in self.worker.scratch.rglob("*.sh")], [])
 
+    def test_a_slot_keeps_its_sandbox_for_one_job(self):
+        for number in range(8):
+            self.s3.put(f"bucket/small/{number}", b"%d\n" % number).ok()
+        script = self.cluster.folder / "small.sh"
+        script.write_text("""#!/bin/sh
+            echo "$(cat) ${mapreduce_map_input_file##*/} $(ls . /dev/shm | xargs)\t$PWD $(readlink /proc/self/ns/pid)"
+            touch left /dev/shm/left""")
+        sandboxes = []
+        for output in "first", "second":
+            told = self.cluster.job("run", "-input", "s3://bucket/small", "-output", f"s3://bucket/{output}",
+                                    "-files", script, "-mapper", script.name, "-D", "mapreduce.map.speculative=false")
+            self.assertEqual(told.returncode, 0, told.stderr)
+            lines = [line.split("\t") for line in self.s3.read(f"bucket/{output}/part-00000").decode().splitlines()]
+            self.assertEqual([seen for seen, _ in lines], [f"{n} {n} .: small.sh /dev/shm:" for n in range(8)])
+            sandboxes.append({sandbox for _, sandbox in lines})
+            self.assertLess(len(sandboxes[-1]), len(lines))
+        self.assertFalse(sandboxes[0] & sandboxes[1])
+        threads = pathlib.Path(f"/proc/{self.worker.process.pid}/task")
+        wait_for(lambda: sum(len(file.read_text().split()) for file in threads.glob("*/children")) == 1,
+                 "the worker has no child but its guardian")
+        wait_for(lambda: not list((self.worker.scratch / "tasks/cairn-jobs").iterdir()), "the jobs' folders are gone")
+
     def test_a_worker_does_not_start_if_programs_could_read_its_token(self):
         told = run_cairn("worker", *self.worker.flags(), f"--read-only={self.cluster.folder}")
         self.assertEqual(told.returncode, 1)

@@ -2,7 +2,6 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -136,11 +135,6 @@ uint64_t TreeBytes(const std::string& folder, uint64_t most) {
 }
 
 uint64_t MachineMemory() { return SumOfFigures("/proc/meminfo", {"MemTotal:"}) * 1024; }
-
-uint64_t MostProcesses() {
-  rlimit limit{};
-  return ::getrlimit(RLIMIT_NPROC, &limit) == 0 ? limit.rlim_max : RLIM_INFINITY;
-}
 
 uint64_t SumOfFigures(const std::string& path, std::initializer_list<std::string_view> names) {
   uint64_t sum = 0;

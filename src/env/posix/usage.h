@@ -34,8 +34,6 @@ class Descendants {
 uint64_t TreeBytes(const std::string& folder, uint64_t most);
 
 uint64_t MachineMemory();
-// Our hard RLIMIT_NPROC. No child can get more.
-uint64_t MostProcesses();
 
 // For files of the kernel with lines such as "NAME NUMBER".
 uint64_t SumOfFigures(const std::string& path, std::initializer_list<std::string_view> names);

@@ -57,6 +57,7 @@
 #include "src/services/etcd/restore/conversion.h"
 #include "src/services/frontend/command.h"
 #include "src/services/frontend/new_member.h"
+#include "src/services/jobs/sandbox/launcher.h"
 
 namespace cairn::cli {
 namespace {
@@ -500,6 +501,7 @@ const char* malloc_conf = "background_thread:true,dirty_decay_ms:1000";
 }
 
 int main(int argc, char** argv) {
+  if (argc == 2 && argv[1] == cairn::jobs::kLauncherArgument) return cairn::jobs::RunLauncher();
   std::vector<std::string> environment;
   for (char** variable = environ; *variable != nullptr; ++variable)
     environment.emplace_back(*variable);

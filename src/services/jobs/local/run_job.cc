@@ -68,7 +68,8 @@ Status PlanSplits(const Spec& spec, LocalPlan& plan) {
 }
 
 // Runs the tasks on other threads, and shows them on this one.
-Result<Counters> Watch(LocalTasks& tasks, const HeldSignals& signals, Display& display) {
+Result<Counters> Watch(LocalTasks& tasks, Orphans& orphans, const HeldSignals& signals,
+                       Display& display) {
   auto running = env::posix::MakePipe();
   if (!running.ok()) return running.status();
   std::optional<Result<Counters>> result;
@@ -81,6 +82,7 @@ Result<Counters> Watch(LocalTasks& tasks, const HeldSignals& signals, Display& d
   while (events[0].revents == 0) {
     display.Update(tasks.progress());
     ::poll(events.data(), events.size(), 100);
+    orphans.ReapAll();  // a program may wait for the end of its daemon
     if (events[1].revents != 0) {
       tasks.Cancel();
       events[1].fd = -1;
@@ -99,8 +101,10 @@ Result<Counters> RunInFolders(const Spec& spec, LocalPlan plan, const HeldSignal
   if (!output.ok()) return output.status();
   if (Status s = LocalTree().MakeFolder(plan.scratch); !s.ok()) return s;
   plan.setting.shipped = plan.scratch + "/shipped";
+  Orphans orphans;
+  plan.orphans = &orphans;
   LocalTasks tasks(spec, std::move(plan), *output);
-  Result<Counters> counters = Watch(tasks, signals, display);
+  Result<Counters> counters = Watch(tasks, orphans, signals, display);
   if (!counters.ok()) return Status(StatusCode::kAborted, counters.status().message());
   if (Status s = output->Publish(); !s.ok()) return s;
   return counters;

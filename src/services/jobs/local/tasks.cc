@@ -1,5 +1,6 @@
 #include "src/services/jobs/local/tasks.h"
 
+#include <chrono>
 #include <utility>
 
 #include "src/base/quoted.h"
@@ -27,7 +28,7 @@ LocalTasks::LocalTasks(const Spec& spec, LocalPlan plan, const OutputFolder& out
     : spec_(spec),
       plan_(std::move(plan)),
       output_(output),
-      ranges_(plan_.splits.size()),
+      map_outputs_(plan_.splits.size()),
       maps_{spec.map, true, static_cast<uint32_t>(plan_.splits.size())},
       reduces_{spec.reduce, false, spec.reducers} {}
 
@@ -46,54 +47,69 @@ Result<Counters> LocalTasks::Run() {
   for (std::string& note :
        NotesOnOutput(maps_.tasks, maps_.given_up + reduces_.given_up, counters_, spec_.output))
     notes_.push_back(std::move(note));
+  if (std::string note = NoteOnSmallFiles(spec_, maps_.tasks, counters_, times_); !note.empty())
+    notes_.push_back(std::move(note));
   return counters_;
 }
 
 void LocalTasks::RunPhase(PhaseState& phase) {
   const Slots slots = SlotsFor(spec_, phase.settings, phase.tasks, machine_);
   std::vector<std::thread> threads;
-  for (uint32_t i = 1; i < slots.count; ++i)
-    threads.push_back(env::posix::StartThread("task", [&] { RunSlot(phase, slots.buffers); }));
-  RunSlot(phase, slots.buffers);
+  for (uint32_t i = 1; i < slots.count; ++i) {
+    threads.push_back(
+        env::posix::StartThread("task", [&, i] { RunSlot(phase, i, slots.buffers); }));
+  }
+  RunSlot(phase, 0, slots.buffers);
   for (std::thread& thread : threads) thread.join();
 }
 
-void LocalTasks::RunSlot(PhaseState& phase, const Buffers& buffers) {
+void LocalTasks::RunSlot(PhaseState& phase, uint32_t number, const Buffers& buffers) {
+  env::posix::PosixFileSystem disk;
+  Slot slot{buffers, {disk, plan_.scratch + "/maps-" + std::to_string(number) + "-"}};
   std::unique_lock lock(mutex_);
   while (failure_.ok() && phase.next < phase.tasks) {
     const uint32_t index = phase.next++;
     const auto entry = running_.emplace(running_.end());
     lock.unlock();
-    RunTask(phase, index, buffers, *entry);
+    const auto began = std::chrono::steady_clock::now();
+    RunTask(phase, index, slot, *entry);
     lock.lock();
+    (phase.maps ? times_.maps : times_.reduces) += std::chrono::steady_clock::now() - began;
     running_.erase(entry);
     if (failure_.ok()) ++phase.done;
   }
 }
 
-void LocalTasks::RunTask(PhaseState& phase, uint32_t index, const Buffers& buffers,
-                         Progress& progress) {
+void LocalTasks::RunTask(PhaseState& phase, uint32_t index, Slot& slot, Progress& progress) {
   for (TaskIdentity task = IdentityOf(phase.maps, index);; ++task.attempt) {
     progress.set_fraction(0);
-    TaskResult result = RunAttempt(task, buffers, progress);
+    TaskResult result = RunAttempt(task, slot, progress);
+    if (!result.status.ok() || !plan_.orphans->ReapAll() || !slot.programs->Reset())
+      slot.programs.reset();
     for (std::string& warning : result.warnings) Warn("warning: " + std::move(warning));
     if (progress.cancelled()) return;
-    if (result.status.ok()) return Accept(task, std::move(result));
+    if (result.status.ok()) return Accept(task, result);
     if (!ProgramFailed(result.status) || task.attempt + 1 == phase.settings.max_attempts)
       return GiveUp(phase, task, result.status);
     Warn(FirstLine(result.status) + "; trying again");
   }
 }
 
-TaskResult LocalTasks::RunAttempt(const TaskIdentity& task, const Buffers& buffers,
-                                  Progress& progress) {
+TaskResult LocalTasks::RunAttempt(const TaskIdentity& task, Slot& slot, Progress& progress) {
+  std::unique_ptr<ChildPrograms>& programs = slot.programs;
+  if (programs != nullptr) {
+    programs->Continue(task);
+  } else {
+    // Short, because programs put sockets into their TMPDIR, and such a path has at most 107 bytes.
+    const std::string folder = plan_.scratch + (task.is_map ? "/m" : "/r") +
+                               std::to_string(task.index) + "." + std::to_string(task.attempt);
+    programs = ChildPrograms::Make(spec_, task, folder, plan_.setting);
+  }
   env::posix::PosixFileSystem disk;
-  // Short, because programs put sockets into their TMPDIR, and such a path has at most 107 bytes.
-  const std::string folder = plan_.scratch + (task.is_map ? "/m" : "/r") +
-                             std::to_string(task.index) + "." + std::to_string(task.attempt);
-  const auto programs = ChildPrograms::Make(spec_, task, folder, plan_.setting);
-  const TaskTools tools{spec_, disk, *programs, progress, buffers};
-  TaskResult result = task.is_map ? AttemptMap(task, tools) : AttemptReduce(task, tools);
+  env::FileSystem& files = task.is_map ? static_cast<env::FileSystem&>(slot.files) : disk;
+  const TaskTools tools{spec_, files, *programs, progress, slot.buffers};
+  TaskResult result =
+      task.is_map ? AttemptMap(task, tools, slot.files) : AttemptReduce(task, tools);
   if (plan_.verbose && !progress.cancelled()) {
     std::string text = Describe(task) + ", attempt " + std::to_string(task.attempt + 1) + ": " +
                        (result.status.ok() ? "done" : FirstLine(result.status));
@@ -115,19 +131,26 @@ void LocalTasks::NoteStderr(const TaskIdentity& task, std::string_view text) {
   notes_.push_back(std::move(note));
 }
 
-TaskResult LocalTasks::AttemptMap(const TaskIdentity& task, const TaskTools& tools) {
+TaskResult LocalTasks::AttemptMap(const TaskIdentity& task, const TaskTools& tools,
+                                  SharedMapFile& files) {
   const Split& split = plan_.splits[task.index];
   const InputFile& file = plan_.files[split.file];
-  const std::string own = MapFile(task.index);
-  MapTask map{.file = file,
-              .split = split,
-              .path = file.name,
-              .output = spec_.reducers > 0 ? own : output_.PathOf(PartName(spec_, task.index)),
-              .scratch = own + "-scratch",
-              .skipped = MaySkip(spec_, task.attempt) ? own + "-skipped" : ""};
+  const std::string own = ScratchOfMap(task.index);
+  MapTask map{
+      .file = file,
+      .split = split,
+      .path = file.name,
+      .output = spec_.reducers > 0 ? files.path() : output_.PathOf(PartName(spec_, task.index)),
+      .scratch = own + "-scratch",
+      .skipped = MaySkip(spec_, task.attempt) ? own + "-skipped" : ""};
   for (const InputFile& more : std::span(plan_.files).subspan(split.file + 1, split.more_files))
     map.more_files.push_back({more, more.name});
-  return RunMap(tools, map);
+  TaskResult result = RunMap(tools, map);
+  if (!result.status.ok() || spec_.reducers == 0) return result;
+  const uint64_t start = files.Keep(result.output_bytes);
+  for (MapRange& range : result.ranges) range.offset += start;
+  map_outputs_[task.index] = {std::move(map.output), std::move(result.ranges)};
+  return result;
 }
 
 TaskResult LocalTasks::AttemptReduce(const TaskIdentity& task, const TaskTools& tools) {
@@ -135,22 +158,19 @@ TaskResult LocalTasks::AttemptReduce(const TaskIdentity& task, const TaskTools& 
       .inputs = {},
       .output = output_.PathOf(PartName(spec_, task.index)),
       .scratch = plan_.scratch + "/reduce-" + std::to_string(task.index) + "-scratch"};
-  for (uint32_t map = 0; map < ranges_.size(); ++map) {
-    if (!ranges_[map].empty() && ranges_[map][task.index].bytes > 0)
-      reduce.inputs.push_back({MapFile(map), ranges_[map][task.index]});
+  for (const auto& [path, ranges] : map_outputs_) {
+    if (!ranges.empty() && ranges[task.index].bytes > 0)
+      reduce.inputs.push_back({path, ranges[task.index]});
   }
   return RunReduce(tools, reduce);
 }
 
-void LocalTasks::Accept(const TaskIdentity& task, TaskResult result) {
+void LocalTasks::Accept(const TaskIdentity& task, const TaskResult& result) {
   Status status;
-  if (task.is_map && spec_.reducers > 0) {
-    ranges_[task.index] = std::move(result.ranges);
-  } else if (result.has_output) {
+  if (result.has_output && !(task.is_map && spec_.reducers > 0))
     status = output_.Seal(PartName(spec_, task.index));
-  }
   if (status.ok() && result.skipped_bytes > 0)
-    status = output_.Adopt(MapFile(task.index) + "-skipped", SkippedName(task.index));
+    status = output_.Adopt(ScratchOfMap(task.index) + "-skipped", SkippedName(task.index));
   if (status.ok()) {
     const std::lock_guard lock(mutex_);
     status = counters_.Add(result.counters);
@@ -218,7 +238,7 @@ std::string LocalTasks::Describe(const TaskIdentity& task) const {
   return text + ")";
 }
 
-std::string LocalTasks::MapFile(uint32_t index) const {
+std::string LocalTasks::ScratchOfMap(uint32_t index) const {
   return plan_.scratch + "/map-" + std::to_string(index);
 }
 

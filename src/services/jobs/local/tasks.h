@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
@@ -13,7 +14,10 @@
 #include "src/services/jobs/core/task.h"
 #include "src/services/jobs/local/display.h"
 #include "src/services/jobs/local/local_files.h"
+#include "src/services/jobs/local/notes.h"
+#include "src/services/jobs/local/orphans.h"
 #include "src/services/jobs/local/resources.h"
+#include "src/services/jobs/local/shared_map_file.h"
 #include "src/services/jobs/programs/child_programs.h"
 
 namespace cairn::jobs {
@@ -24,6 +28,7 @@ struct LocalPlan {
   std::vector<Split> splits;
   std::string scratch;  // a folder
   ProgramSetting setting;
+  Orphans* orphans = nullptr;  // outlives the tasks
   bool verbose = false;
 };
 
@@ -50,19 +55,29 @@ class LocalTasks {
     uint32_t given_up = 0;
     bool noted_stderr = false;
   };
+  // For the tasks of one thread.
+  struct Slot {
+    const Buffers& buffers;
+    SharedMapFile files;
+    std::unique_ptr<ChildPrograms> programs = nullptr;  // kept after a success
+  };
+  struct MapOutputs {
+    std::string path;
+    std::vector<MapRange> ranges;  // by reducer; empty for a map that was given up
+  };
 
   void RunPhase(PhaseState& phase);
-  void RunSlot(PhaseState& phase, const Buffers& buffers);
-  void RunTask(PhaseState& phase, uint32_t index, const Buffers& buffers, Progress& progress);
-  TaskResult RunAttempt(const TaskIdentity& task, const Buffers& buffers, Progress& progress);
-  TaskResult AttemptMap(const TaskIdentity& task, const TaskTools& tools);
+  void RunSlot(PhaseState& phase, uint32_t number, const Buffers& buffers);
+  void RunTask(PhaseState& phase, uint32_t index, Slot& slot, Progress& progress);
+  TaskResult RunAttempt(const TaskIdentity& task, Slot& slot, Progress& progress);
+  TaskResult AttemptMap(const TaskIdentity& task, const TaskTools& tools, SharedMapFile& files);
   TaskResult AttemptReduce(const TaskIdentity& task, const TaskTools& tools);
-  void Accept(const TaskIdentity& task, TaskResult result);
+  void Accept(const TaskIdentity& task, const TaskResult& result);
   void GiveUp(PhaseState& phase, const TaskIdentity& task, const Status& why);
 
   TaskIdentity IdentityOf(bool is_map, uint32_t index) const;
   std::string Describe(const TaskIdentity& task) const;
-  std::string MapFile(uint32_t index) const;
+  std::string ScratchOfMap(uint32_t index) const;
   void Note(std::string text);
   // Only for the first task of each phase that has any.
   void NoteStderr(const TaskIdentity& task, std::string_view text);
@@ -74,8 +89,7 @@ class LocalTasks {
   const LocalPlan plan_;
   const OutputFolder& output_;
   const Machine machine_ = ThisMachine();
-  // By map, and then by reducer. Empty for a map that was given up. Each is set by its own task.
-  std::vector<std::vector<MapRange>> ranges_;
+  std::vector<MapOutputs> map_outputs_;  // each is set by its own task
   Progress staging_;
 
   mutable std::mutex mutex_;  // for all that follows
@@ -83,6 +97,7 @@ class LocalTasks {
   PhaseState reduces_;
   std::list<Progress> running_;  // of one phase
   Counters counters_;
+  TaskTimes times_;
   Status failure_;  // the first
   std::vector<std::string> notes_;
   std::set<std::string> warned_;

@@ -1,4 +1,5 @@
-// ChildPrograms: the programs of one attempt, as child processes.
+// ChildPrograms: the programs of an attempt, as child processes. They may go on to serve further
+// attempts of the same job, in the same folder.
 //
 // Errors name the program and the cause, often a cure, and end with the last lines of its stderr.
 // Besides those of `Program`, Start returns FailedPrecondition if the program cannot run on this
@@ -43,6 +44,12 @@ class ChildPrograms : public Programs {
   // removes it with all that the programs left there. `spec` must outlive this object.
   static std::unique_ptr<ChildPrograms> Make(const Spec& spec, const TaskIdentity& task,
                                              std::string folder, ProgramSetting setting);
+
+  // Removes what the programs have left in the folder. None of their processes may be left. False:
+  // the folder is not as it was, and this object must be destroyed.
+  [[nodiscard]] virtual bool Reset() = 0;
+  // After Reset: from now on, they are the programs of this attempt.
+  virtual void Continue(const TaskIdentity& task) = 0;
 
   // Any thread may call these two.
   // The last kKeptStderrBytes of all its programs, without the reporter's lines.

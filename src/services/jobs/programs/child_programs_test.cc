@@ -150,9 +150,10 @@ TEST_F(ChildProgramsTest, SilenceEndsInATimeoutOrInCancel) {
 
 TEST_F(ChildProgramsTest, AConfinementWrapsTheCommandAndMayEndIt) {
   struct Wrapper final : Confinement {
-    Status Wrap(const ProgramFolders& folders, env::posix::ChildOptions& child) override {
+    Result<std::unique_ptr<StartedProgram>> Start(const ProgramFolders& folders,
+                                                  env::posix::ChildOptions child) override {
       child.argv.back() = "echo " + folders.writable + " >&2";
-      return OkStatus();
+      return StartAsChild(child);
     }
     Status Check() override { return verdict; }
     Status verdict{StatusCode::kAborted, "used too much"};

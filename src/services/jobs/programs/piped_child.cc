@@ -33,6 +33,21 @@ std::string ExitText(const ChildExit& exit) {
   return exit.ToString() + ", as if it " + ChildExit{.signal = signal}.ToString();
 }
 
+class OwnChild final : public StartedProgram {
+ public:
+  explicit OwnChild(std::unique_ptr<env::posix::Child> child) : child_(std::move(child)) {}
+
+  int descriptor() const override { return child_->pidfd(); }
+  Result<ChildExit> End() override {
+    child_->Signal(SIGKILL);
+    child_->SignalLeader(SIGKILL);
+    return child_->Wait();
+  }
+
+ private:
+  const std::unique_ptr<env::posix::Child> child_;
+};
+
 class PipedChild final : public Program {
  public:
   PipedChild(ChildRules rules, StderrLog& log, const Progress& progress)
@@ -41,7 +56,7 @@ class PipedChild final : public Program {
   // Keeps what a killed program has written last.
   ~PipedChild() override { (void)DrainStderr(); }
 
-  Status Start(env::posix::ChildOptions& options) {
+  Status Start(env::posix::ChildOptions options) {
     std::array<Descriptor, 3> theirs;
     for (int fd = 0; fd < 3; ++fd) {
       auto pipe = env::posix::MakePipe();
@@ -63,17 +78,14 @@ class PipedChild final : public Program {
     }
     pipe_bytes_ = static_cast<size_t>(
         std::min(::fcntl(stdin_.get(), F_GETPIPE_SZ), ::fcntl(stdout_.get(), F_GETPIPE_SZ)));
-    if (rules_.confinement != nullptr) {
-      if (Status s = rules_.confinement->Wrap(rules_.folders, options); !s.ok()) return s;
-    }
-    int exec_error = 0;
-    auto child = env::posix::Child::Start(options, &exec_error);
+    auto child = rules_.confinement != nullptr
+                     ? rules_.confinement->Start(rules_.folders, std::move(options))
+                     : StartAsChild(options);
     if (child.ok()) {
       child_ = *std::move(child);
       return OkStatus();
     }
-    return {exec_error != 0 ? StatusCode::kFailedPrecondition : child.status().code(),
-            rules_.subject + " cannot run: " + child.status().message()};
+    return {child.status().code(), rules_.subject + " cannot run: " + child.status().message()};
   }
 
   Result<Moved> Pump(std::string_view input, std::span<char> output) override {
@@ -142,7 +154,7 @@ class PipedChild final : public Program {
 
   // Also ends early if a pipe is closed, if stderr has bytes, or if the program exits.
   Status Wait(env::Duration longest, bool for_pipes, bool has_input) {
-    std::array<pollfd, 5> fds = {{{child_->pidfd(), POLLIN, 0},
+    std::array<pollfd, 5> fds = {{{child_->descriptor(), POLLIN, 0},
                                   {stderr_.get(), POLLIN, 0},
                                   {stdout_.get(), static_cast<short>(for_pipes ? POLLIN : 0), 0},
                                   {has_input ? stdin_.get() : -1, POLLOUT, 0},
@@ -175,9 +187,7 @@ class PipedChild final : public Program {
   // Ends the program, if it still runs, and all that it has started.
   Status DrainStderr() {
     if (child_ == nullptr) return OkStatus();
-    child_->Signal(SIGKILL);
-    child_->SignalLeader(SIGKILL);
-    exit_ = child_->Wait();
+    if (!exit_) exit_ = child_->End();
     stdin_.Close();
     Status status;
     // A pipe holds at most 1 MiB. Any more would come from a process that has escaped.
@@ -189,15 +199,20 @@ class PipedChild final : public Program {
   Status OnExit() {
     if (Status s = DrainStderr(); !s.ok()) return s;
     if (Status s = CheckConfinement(); !s.ok()) return s;
+    if (!exit_->ok()) return Failure(StatusCode::kAborted, exit_->status().message());
+    return Judge(**exit_);
+  }
+
+  Status Judge(const ChildExit& exit) {
     for (int i = 0; i <= 64 && ReadReports(); ++i) {  // bounded as for stderr
     }
     const bool found_nothing =
-        exit_->status == 1 && (rules_.is_grep || reports_.ends_with_empty_grep());
-    if (exit_->signal == 0 && (exit_->status <= rules_.highest_good_status || found_nothing))
+        exit.status == 1 && (rules_.is_grep || reports_.ends_with_empty_grep());
+    if (exit.signal == 0 && (exit.status <= rules_.highest_good_status || found_nothing))
       return CheckStages();
-    std::string cause = ExitText(*exit_);
-    if (exit_->signal == 0 && cause == exit_->ToString() && rules_.advise) {
-      const std::string advice = rules_.advise(exit_->status, !reader_.LastLines().empty());
+    std::string cause = ExitText(exit);
+    if (exit.signal == 0 && cause == exit.ToString() && rules_.advise) {
+      const std::string advice = rules_.advise(exit.status, !reader_.LastLines().empty());
       if (!advice.empty()) cause += "\n" + advice;
     }
     return Failure(StatusCode::kAborted, cause);
@@ -260,8 +275,8 @@ class PipedChild final : public Program {
   StageReports reports_{rules_.stages, rules_.highest_good_status};
   std::string warning_;
   size_t pipe_bytes_ = 0;
-  std::unique_ptr<env::posix::Child> child_;
-  std::optional<ChildExit> exit_;
+  std::unique_ptr<StartedProgram> child_;
+  std::optional<Result<ChildExit>> exit_;
   env::Duration idle_{0};
   env::Duration nap_{0};
   bool caught_up_ = false;  // the last Pump left stdin full and stdout empty
@@ -270,11 +285,33 @@ class PipedChild final : public Program {
 
 }  // namespace
 
+Result<std::unique_ptr<StartedProgram>> StartAsChild(const env::posix::ChildOptions& options) {
+  int exec_error = 0;
+  auto child = env::posix::Child::Start(options, &exec_error);
+  if (exec_error != 0) return Status(StatusCode::kFailedPrecondition, child.status().message());
+  if (!child.ok()) return child.status();
+  return std::unique_ptr<StartedProgram>(std::make_unique<OwnChild>(*std::move(child)));
+}
+
 Result<std::unique_ptr<Program>> StartPipedChild(env::posix::ChildOptions options, ChildRules rules,
                                                  StderrLog& log, const Progress& progress) {
   auto child = std::make_unique<PipedChild>(std::move(rules), log, progress);
-  if (Status s = child->Start(options); !s.ok()) return s;
+  if (Status s = child->Start(std::move(options)); !s.ok()) return s;
   return std::unique_ptr<Program>(std::move(child));
+}
+
+Status RunPipedChild(env::posix::ChildOptions options, ChildRules rules, const Progress& progress) {
+  StderrLog log;
+  auto child = StartPipedChild(std::move(options), std::move(rules), log, progress);
+  if (!child.ok()) return child.status();
+  (*child)->CloseInput();
+  std::array<char, 4096> unused{};
+  for (bool ended = false; !ended;) {
+    const auto moved = (*child)->Pump({}, unused);
+    if (!moved.ok()) return moved.status();
+    ended = moved->ended;
+  }
+  return (*child)->Finish().status();
 }
 
 }  // namespace cairn::jobs

@@ -38,4 +38,7 @@ struct ChildRules {
 Result<std::unique_ptr<Program>> StartPipedChild(env::posix::ChildOptions options, ChildRules rules,
                                                  StderrLog& log, const Progress& progress);
 
+// Runs it without input, and drops its output.
+Status RunPipedChild(env::posix::ChildOptions options, ChildRules rules, const Progress& progress);
+
 }  // namespace cairn::jobs

@@ -102,17 +102,7 @@ Status RunUnpacker(const std::string& folder, const ProgramSetting& setting,
                    .highest_good_status = *zip ? 1 : 0,
                    .confinement = setting.confinement,
                    .folders = {folder, ""}};
-  StderrLog log;
-  auto child = StartPipedChild(std::move(options), std::move(rules), log, progress);
-  if (!child.ok()) return child.status();
-  (*child)->CloseInput();
-  std::array<char, 4096> unused{};
-  for (bool ended = false; !ended;) {
-    const auto moved = (*child)->Pump({}, unused);
-    if (!moved.ok()) return moved.status();
-    ended = moved->ended;
-  }
-  return (*child)->Finish().status();
+  return RunPipedChild(std::move(options), std::move(rules), progress);
 }
 
 // `folder` is empty, and all that the unpacker's sandbox has.

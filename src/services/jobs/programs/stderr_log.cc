@@ -38,6 +38,12 @@ void StderrLog::SetStatus(std::string_view text) {
   status_ = text.substr(0, kMaxStatusBytes);
 }
 
+void StderrLog::Clear() {
+  const std::lock_guard lock(mutex_);
+  tail_.clear();
+  status_.clear();
+}
+
 std::string StderrLog::Tail() const {
   const std::lock_guard lock(mutex_);
   return std::string(LastBytes(tail_, kKeptStderrBytes));

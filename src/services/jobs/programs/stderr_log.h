@@ -15,6 +15,7 @@ class StderrLog {
  public:
   void Append(std::string_view bytes);
   void SetStatus(std::string_view text);
+  void Clear();
   std::string Tail() const;
   std::string status() const;
 

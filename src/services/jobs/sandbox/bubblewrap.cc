@@ -53,8 +53,7 @@ bool IsWithin(const std::string& path, const std::string& folder) {
   return folder == "/" || (path + "/").starts_with(folder + "/");
 }
 
-// bwrap splits these at zero bytes, so a value with one could add options. It ends there instead, as
-// it would in an environment.
+// bwrap splits these at zero bytes, so a value with one could add options. It ends there instead.
 std::string BytesOfOptions(const std::vector<std::string>& options) {
   std::string bytes;
   for (const std::string& option : options) bytes.append(option, 0, option.find('\0')) += '\0';
@@ -81,6 +80,7 @@ Result<Bubblewrap> Bubblewrap::Make(const std::vector<std::string>& read_only,
     return Status(StatusCode::kNotFound, "bwrap is missing; install the package bubblewrap");
   std::vector<std::string> shown;
   std::error_code error;
+  made.has_queues_ = std::filesystem::exists("/proc/sys/fs/mqueue", error);
   for (const char* folder : kSystemFolders) {
     const std::string target = std::filesystem::read_symlink(folder, error).string();
     if (target.empty()) {
@@ -128,10 +128,12 @@ Result<std::vector<env::posix::Descriptor>> Bubblewrap::Wrap(
     options.insert(options.end(), words);
   };
   const std::string size = std::to_string(memory_bytes);
-  add({"--unshare-all", "--unshare-user", "--cap-drop", "ALL", "--die-with-parent"});
+  add({"--unshare-all", "--unshare-user", "--cap-drop", "ALL", "--die-with-parent", "--as-pid-1"});
   if (allow_network_) add({"--share-net"});
   if (forbids_nesting_) add({"--disable-userns"});
   add({"--proc", "/proc", "--dev", "/dev"});
+  // Without this folder, the launcher could not see the queues that a program has left.
+  if (has_queues_) add({"--mqueue", "/dev/mqueue"});
   add({"--size", size, "--tmpfs", "/dev/shm", "--size", size, "--tmpfs", "/tmp"});
   add({"--file", std::to_string(kHostsDescriptor), "/etc/hosts"});  // the view may cover it
   options.insert(options.end(), view_.begin(), view_.end());
@@ -139,12 +141,10 @@ Result<std::vector<env::posix::Descriptor>> Bubblewrap::Wrap(
   if (!folders.writable.empty()) add({"--bind", folders.writable, folders.writable});
   // Root may write the kernel's settings in /proc/sys even without capabilities.
   add({"--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"});
-  add({"--chdir", child.folder.empty() ? "/" : child.folder});
-  // bwrap itself starts outside, so it must not get a variable such as LD_PRELOAD.
+  add({"--chdir", "/"});
   for (const std::string& variable : std::exchange(child.environment, {})) {
-    const size_t equals = std::min(variable.find('='), variable.size());
-    if (equals > 0 && equals < variable.size())
-      add({"--setenv", variable.substr(0, equals), variable.substr(equals + 1)});
+    const size_t equals = variable.find('=');
+    add({"--setenv", variable.substr(0, equals), variable.substr(equals + 1)});
   }
   // In a file, they are hidden from `ps`.
   std::vector<env::posix::Descriptor> files;
@@ -154,7 +154,7 @@ Result<std::vector<env::posix::Descriptor>> Bubblewrap::Wrap(
     child.descriptors.push_back({number, file->get()});
     files.push_back(*std::move(file));
   }
-  child.argv.front() = std::exchange(child.program, program_);
+  child.program = program_;
   child.argv.insert(child.argv.begin(),
                     {"bwrap", "--args", std::to_string(kOptionsDescriptor), "--"});
   child.folder = "/";

@@ -23,8 +23,10 @@ class Bubblewrap {
   // Lets programs make user namespaces of their own. Some containers cannot forbid that.
   void AllowNesting() { forbids_nesting_ = false; }
 
-  // Makes `child` run in the sandbox. Its /tmp and /dev/shm each hold `memory_bytes`. Keep the
-  // result until the child has started.
+  bool allows_network() const { return allow_network_; }
+
+  // Makes `child.argv` the first process of a sandbox, whose /tmp and /dev/shm each hold
+  // `memory_bytes`. Keep the result until the child has started.
   Result<std::vector<env::posix::Descriptor>> Wrap(const ProgramFolders& folders,
                                                    uint64_t memory_bytes,
                                                    env::posix::ChildOptions& child) const;
@@ -38,6 +40,7 @@ class Bubblewrap {
   std::vector<std::string> shown_;  // the real paths of that
   bool allow_network_ = false;
   bool forbids_nesting_ = true;
+  bool has_queues_ = false;  // the kernel has POSIX message queues
 };
 
 }  // namespace cairn::jobs

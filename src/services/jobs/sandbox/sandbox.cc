@@ -4,14 +4,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
+#include <list>
 #include <utility>
 
 #include "src/base/log.h"
-#include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/control_group.h"
 #include "src/env/posix/usage.h"
+#include "src/services/jobs/programs/piped_child.h"
+#include "src/services/jobs/sandbox/launcher.h"
 
 namespace cairn::jobs {
 namespace {
@@ -28,6 +29,28 @@ bool MentionsAny(std::string_view text, std::initializer_list<std::string_view> 
       words, [text](std::string_view word) { return text.find(word) != std::string_view::npos; });
 }
 
+struct KeptSandbox {
+  ProgramFolders folders;
+  std::unique_ptr<Launcher> launcher;
+  bool busy = false;
+};
+
+class LaunchedProgram final : public StartedProgram {
+ public:
+  explicit LaunchedProgram(KeptSandbox& sandbox) : sandbox_(sandbox) { sandbox_.busy = true; }
+
+  int descriptor() const override { return ended_ ? -1 : sandbox_.launcher->descriptor(); }
+  Result<env::posix::ChildExit> End() override {
+    ended_ = true;
+    sandbox_.busy = false;
+    return sandbox_.launcher->End();
+  }
+
+ private:
+  KeptSandbox& sandbox_;  // may be gone after End
+  bool ended_ = false;
+};
+
 }  // namespace
 
 class Sandbox::LimitedCell final : public Cell {
@@ -38,42 +61,47 @@ class Sandbox::LimitedCell final : public Cell {
         memory_bytes_(memory_bytes),
         charge_(std::move(charge)) {}
 
-  Status Wrap(const ProgramFolders& folders, env::posix::ChildOptions& child) override {
+  Result<std::unique_ptr<StartedProgram>> Start(const ProgramFolders& folders,
+                                                env::posix::ChildOptions child) override {
     writable_ = folders.writable;
-    child.own_session = true;
-    child.nice = kProgramsNice;
     child.limits.push_back({RLIMIT_CORE, 0});
     child.limits.push_back({RLIMIT_FSIZE, options_.disk_bytes + kFileSlackBytes});
-    if (!std::exchange(has_wrapped_, true)) MakeGroup();
-    if (group_ != nullptr) {
-      child.control_group = group_->folder();
-    } else {
-      SetBackstops(child);
-    }
-    if (!sandbox_.bubblewrap_) return OkStatus();
-    auto files = sandbox_.bubblewrap_->Wrap(folders, memory_bytes_, child);
-    if (!files.ok()) return files.status();
-    wrap_files_ = *std::move(files);
-    return OkStatus();
+    if (!std::exchange(has_started_, true)) MakeGroup();
+    if (group_ == nullptr) SetBackstops(child);
+    if (!sandbox_.bubblewrap_) return StartAsChild(Subordinate(std::move(child)));
+    const Result<KeptSandbox*> kept = SandboxFor(folders);
+    if (!kept.ok()) return kept.status();
+    child.argv.front() = child.program;
+    if (Status s = (*kept)->launcher->Launch(child); !s.ok()) return s;
+    return std::unique_ptr<StartedProgram>(std::make_unique<LaunchedProgram>(**kept));
   }
 
+  bool IsClean() const override {
+    return sandbox_.bubblewrap_ && !has_killed_ &&
+           std::ranges::all_of(kept_, [](const auto& kept) { return kept.launcher->IsClean(); });
+  }
+
+  void Continue(ChargeDisk charge) override { charge_ = std::move(charge); }
+
   Status Check() override {
-    const env::posix::Descendants all;
+    // The walk through /proc costs as much as a small program, and finds nothing in idle sandboxes.
+    std::optional<env::posix::Descendants> all;
+    if (!sandbox_.bubblewrap_ || std::ranges::any_of(kept_, &KeptSandbox::busy)) all.emplace();
     bool memory = false;
     bool processes = false;
     if (group_ != nullptr) {
       const env::posix::ControlGroup::Hits before = std::exchange(hits_, group_->ReadHits());
       memory = hits_.memory > before.memory;
       processes = hits_.processes > before.processes;
-    } else {
-      memory = all.UseMoreThan(memory_bytes_);
-      processes = all.threads() > options_.processes;
+    } else if (all) {
+      memory = all->UseMoreThan(memory_bytes_);
+      processes = all->threads() > options_.processes;
     }
     if (memory) return Exceeded(MemoryLimit());
     if (processes) return Exceeded(ProcessLimit());
     if (writable_.empty()) return OkStatus();
-    const uint64_t disk =
-        all.NamelessBytes(writable_ + "/") + env::posix::TreeBytes(writable_, options_.disk_bytes);
+    const uint64_t disk = (all ? all->NamelessBytes(writable_ + "/") : 0) +
+                          env::posix::TreeBytes(writable_, options_.disk_bytes);
     return disk > options_.disk_bytes ? Exceeded(DiskLimit()) : charge_(disk);
   }
 
@@ -116,6 +144,30 @@ class Sandbox::LimitedCell final : public Cell {
            " of disk (the worker's --max-task-disk sets this limit)";
   }
 
+  // For the processes that the worker itself starts. Their descendants inherit it.
+  env::posix::ChildOptions Subordinate(env::posix::ChildOptions process) const {
+    process.own_session = true;
+    process.nice = kProgramsNice;
+    process.guardian = sandbox_.guardian_.get();
+    if (group_ != nullptr) process.control_group = group_->folder();
+    return process;
+  }
+
+  Result<KeptSandbox*> SandboxFor(const ProgramFolders& folders) {
+    kept_.remove_if([&](const KeptSandbox& kept) {
+      if (kept.busy) return false;
+      const bool clean = kept.launcher->IsClean();
+      has_killed_ |= !clean;
+      return !clean || kept.folders != folders;
+    });
+    const auto idle = std::ranges::find(kept_, false, &KeptSandbox::busy);
+    if (idle != kept_.end()) return &*idle;
+    auto launcher = Launcher::Start(*sandbox_.bubblewrap_, folders, memory_bytes_, Subordinate({}));
+    if (!launcher.ok()) return launcher.status();
+    kept_.push_back({folders, *std::move(launcher)});
+    return &kept_.back();
+  }
+
   // This may fail at any time. For example, systemd takes back controllers that it has not delegated.
   void MakeGroup() {
     if (!sandbox_.groups_.ok()) return;
@@ -134,23 +186,20 @@ class Sandbox::LimitedCell final : public Cell {
   // RLIMIT_AS would keep Java, Node and Go from starting, because they reserve far more than they use.
   void SetBackstops(env::posix::ChildOptions& child) const {
     child.limits.push_back({RLIMIT_DATA, memory_bytes_ + sandbox_.spare_address_bytes_});
-    if (sandbox_.prlimit_.empty()) return;
     // Set inside the user namespace, it counts only the processes there.
-    const uint64_t processes = std::min(2 * options_.processes, env::posix::MostProcesses());
-    child.argv.front() = std::exchange(child.program, sandbox_.prlimit_);
-    child.argv.insert(child.argv.begin(),
-                      {"prlimit", "--nproc=" + std::to_string(processes), "--"});
+    if (sandbox_.bubblewrap_) child.limits.push_back({RLIMIT_NPROC, 2 * options_.processes});
   }
 
   const Sandbox& sandbox_;
   const SandboxOptions& options_;
   const uint64_t memory_bytes_;
-  const ChargeDisk charge_;
+  ChargeDisk charge_;
   std::string writable_;
-  bool has_wrapped_ = false;
-  std::vector<env::posix::Descriptor> wrap_files_;
+  bool has_started_ = false;
+  bool has_killed_ = false;  // the kernel may still be ending the processes of that sandbox
   std::unique_ptr<env::posix::ControlGroup> group_;  // null: the limits are measured
   env::posix::ControlGroup::Hits hits_;              // at the last check
+  std::list<KeptSandbox> kept_;
 };
 
 // Java begins with a heap of 1/64 of the machine's memory, and each thread's stack counts in full.
@@ -172,7 +221,6 @@ Result<std::unique_ptr<Sandbox>> Sandbox::Make(SandboxOptions options) {
   auto bubblewrap = Bubblewrap::Make(wanted.read_only, wanted.secrets, wanted.allow_network);
   if (!bubblewrap.ok()) return bubblewrap.status();
   made->bubblewrap_ = *std::move(bubblewrap);
-  made->prlimit_ = env::posix::FindProgram("prlimit", kSandboxPath).value_or("");
   if (made->TryOut().ok()) return made;
   made->bubblewrap_->AllowNesting();
   if (Status s = made->TryOut(); !s.ok()) return s;
@@ -180,26 +228,15 @@ Result<std::unique_ptr<Sandbox>> Sandbox::Make(SandboxOptions options) {
 }
 
 Status Sandbox::TryOut() const {
-  auto errors = env::posix::MakePipe();
-  if (!errors.ok()) return errors.status();
   env::posix::ChildOptions options;
   options.program = "/bin/true";
   options.argv = {"true"};
-  options.descriptors = {{2, errors->write.get()}};
-  options.guardian = guardian_.get();
   const std::unique_ptr<Cell> cell = NewCell(uint64_t{64} << 20, nullptr);
-  if (Status s = cell->Wrap({}, options); !s.ok()) return s;
-  const auto child = env::posix::Child::Start(options);
-  if (!child.ok()) return child.status();
-  errors->write.Close();
-  const env::posix::ChildExit exit = (*child)->Wait();
-  if (exit.ok()) return OkStatus();
-  (*child)->Signal(9);
-  std::array<char, 512> text{};
-  const auto size = std::max<ssize_t>(::read(errors->read.get(), text.data(), text.size()), 0);
-  const std::string said(Trim({text.data(), static_cast<size_t>(size)}));
+  const Status ran = RunPipedChild(
+      std::move(options), {.subject = "a trial program", .confinement = cell.get()}, Progress());
+  if (ran.ok()) return ran;
   return {StatusCode::kFailedPrecondition,
-          (said.empty() ? "bwrap " + exit.ToString() : monitor::Printable(said)) +
+          ran.message() +
               "; it needs bubblewrap 0.8 or later, and a kernel that allows user namespaces"};
 }
 

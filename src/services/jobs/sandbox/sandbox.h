@@ -26,16 +26,22 @@ struct SandboxOptions {
   uint64_t disk_bytes = uint64_t{10} << 30;
 };
 
-// The sandbox and the limits of one attempt. Use it on one thread, which starts no other children.
+// Gets the bytes that the programs have on the disk, at each measurement. An error ends them.
+using ChargeDisk = std::function<Status(uint64_t bytes)>;
+
+// The sandboxes and the limits of an attempt. Each running program has a sandbox to itself, which the
+// next program gets if it is as good as new. Use it on one thread, which starts no other children.
 class Cell : public Confinement {
  public:
+  // Whether all programs have ended, and have left nothing but files in their writable folder. It is
+  // never so without isolation.
+  virtual bool IsClean() const = 0;
+  // If it is clean, it may serve another attempt of the same job.
+  virtual void Continue(ChargeDisk charge) = 0;
   // For the error of a failed program: names the limit or the rule that it seems to have run into.
   // Otherwise empty.
   virtual std::string HintFor(std::string_view error) const = 0;
 };
-
-// Gets the bytes that the programs have on the disk, at each measurement. An error ends them.
-using ChargeDisk = std::function<Status(uint64_t bytes)>;
 
 class Sandbox {
  public:
@@ -63,7 +69,6 @@ class Sandbox {
   const uint64_t spare_address_bytes_;
   std::unique_ptr<env::posix::Guardian> guardian_;
   std::optional<Bubblewrap> bubblewrap_;
-  std::string prlimit_;  // empty: it is not used
 };
 
 }  // namespace cairn::jobs

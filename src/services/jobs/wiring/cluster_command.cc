@@ -230,7 +230,7 @@ class ClusterRun {
   int Conclude(jobspb::JobInfo job, Counters* counters) {
     if (job.state() == jobspb::Job::SUCCEEDED) {
       job.set_output(spec_.output);
-      for (const std::string& note : NotesOnJob(*gateway_, job)) display_.Note(note);
+      for (const std::string& note : NotesOnJob(*gateway_, &spec_, job)) display_.Note(note);
       *counters = CountersOf(job);
       id_.clear();
       return kJobSucceeded;

@@ -144,7 +144,7 @@ Result<std::string> FetchLog(GatewayLink& gateway, const std::string& id, int ta
 
 // These come from the logs. As warnings of the workers, they would crowd out the others.
 Status AddNotesOnAttempts(GatewayLink& gateway, const std::string& id,
-                          std::vector<std::string>& notes) {
+                          std::vector<std::string>& notes, TaskTimes& times) {
   using Try = jobspb::TaskInfo::Try;
   const Result<jobspb::Answer> answer = FetchTasks(Through(gateway), id);
   if (!answer.ok()) return answer.status();
@@ -157,6 +157,7 @@ Status AddNotesOnAttempts(GatewayLink& gateway, const std::string& id,
     for (int n = 0; n < answer->tasks_size(); ++n) {
       if (answer->tasks(n).reduce() != reduce) continue;
       for (const Try& attempt : answer->tasks(n).attempts()) {
+        (reduce ? times.reduces : times.maps) += env::milliseconds(attempt.millis());
         if (attempt.state() == Try::FAILED) ++failures;
         if (attempt.state() != Try::SUCCEEDED || attempt.log_bytes() <= longest->log_bytes())
           continue;
@@ -202,7 +203,7 @@ Status ShowJob(const AskAboutJobs& ask, GatewayLink* gateway, const std::string&
   std::string notes;
   for (const std::string& warning : job.warnings()) notes += "warning: " + warning + "\n";
   if (job.state() == jobspb::Job::SUCCEEDED && gateway != nullptr)
-    notes += Join(NotesOnJob(*gateway, job), "\n");
+    notes += Join(NotesOnJob(*gateway, nullptr, job), "\n");
   if (!job.waits_for().empty()) notes += "the job waits for " + job.waits_for();
   notes += job.trouble().message();
   print(JobsListing(answer->jobs(), gateway == nullptr).Table() + "\n" + monitor::Table(rows));
@@ -278,17 +279,22 @@ Status DoJobVerb(GatewayLink* gateway, const frontend::Invocation& call, const P
   return OkStatus();
 }
 
-std::vector<std::string> NotesOnJob(GatewayLink& gateway, const jobspb::JobInfo& job) {
+std::vector<std::string> NotesOnJob(GatewayLink& gateway, const Spec* spec,
+                                    const jobspb::JobInfo& job) {
   std::vector<std::string> notes;
   if (job.warnings_size() == kMaxJobWarnings)
     notes.emplace_back("any further warnings are left out");
-  if (const Status s = AddNotesOnAttempts(gateway, job.id(), notes); !s.ok()) {
+  TaskTimes times;
+  if (const Status s = AddNotesOnAttempts(gateway, job.id(), notes, times); !s.ok()) {
     notes.push_back("warning: the stderr of the tasks cannot be read: " + s.message());
   }
   const uint32_t given_up = job.maps().given_up() + job.reduces().given_up();
   for (std::string& note :
        NotesOnOutput(job.maps().tasks(), given_up, CountersOf(job), job.output()))
     notes.push_back(std::move(note));
+  if (spec == nullptr) return notes;
+  std::string note = NoteOnSmallFiles(*spec, job.maps().tasks(), CountersOf(job), times);
+  if (!note.empty()) notes.push_back(std::move(note));
   return notes;
 }
 

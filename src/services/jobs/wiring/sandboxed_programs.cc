@@ -45,6 +45,11 @@ class SandboxedPrograms final : public AttemptPrograms {
     if (!program.ok()) return program;
     return std::unique_ptr<Program>(std::make_unique<HintedProgram>(*std::move(program), *cell_));
   }
+  bool Reset() override { return cell_->IsClean() && children_->Reset(); }
+  void Continue(const AttemptSetup& setup) override {
+    cell_->Continue(std::bind_front(setup.charge, setup.folder));
+    children_->Continue(setup.task);
+  }
   std::string Stderr() const override { return children_->StderrTail(); }
   std::string ReportedStatus() const override { return children_->ReportedStatus(); }
 

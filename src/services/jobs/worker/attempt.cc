@@ -49,15 +49,15 @@ void NoteLostLog(const TaskIdentity& task, const Status& why) {
 
 }  // namespace
 
-WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
+WorkerAttempt::WorkerAttempt(WorkerContext& context, WorkerSlot& slot,
                              std::shared_ptr<WorkerJob> job, jobspb::Assignment assignment,
                              uint64_t session, OnChange on_change)
     : job_(std::move(job)),
       assignment_(std::move(assignment)),
       on_change_(std::move(on_change)),
       began_(context.executor.Now()),
-      folder_(context.NewFolder("attempt")),
-      programs_folder_(folder_ + "-programs"),
+      prefix_(absl::StrCat(job_->folder(), "/attempt-", ++context.folders, "-")),
+      programs_folder_(absl::StrCat(context.root, "/programs-", context.folders)),
       output_(absl::StrCat(job_->folder(), MakesMapFile() ? "/map-" : "/part-", context.folders)),
       identity_{.job = job_->briefing().id(),
                 .is_map = is_map(),
@@ -68,7 +68,8 @@ WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
                 .input_start = assignment_.offset(),
                 .input_length = assignment_.length()},
       files_(context.files, context.disk),
-      tools_{context, thread, files_} {
+      kept_programs_(slot.programs),
+      tools_{context, *slot.thread, files_} {
   *report_.mutable_attempt() = assignment_.attempt();
   report_.set_session(session);
   report_.set_worker(context.options.name);
@@ -76,11 +77,8 @@ WorkerAttempt::WorkerAttempt(WorkerContext& context, env::Worker& thread,
 }
 
 env::Routine<> WorkerAttempt::Work() {
-  const auto make_folders = [this] {
-    const Status made = files_.CreateDirectories(job_->folder());
-    return made.ok() ? files_.CreateDirectories(folder_) : made;
-  };
-  Status status = co_await tools_.Run(make_folders);
+  const auto make_folder = [this] { return files_.CreateDirectories(job_->folder()); };
+  Status status = co_await tools_.Run(make_folder);
   if (!job_->spec().ok()) co_return Fail(Failure::JOB, job_->spec().status().message());
   if (!status.ok()) co_return Fail(Failure::MACHINE, status.message());
   if (HasPrograms()) co_await Ship();
@@ -196,7 +194,7 @@ void WorkerAttempt::EndShipping() {
 }
 
 env::Routine<Status> WorkerAttempt::GetInput() {
-  const std::string path = folder_ + (is_map() ? "/split" : "/fetched");
+  const std::string path = prefix_ + (is_map() ? "split" : "fetched");
   if (!is_map()) {
     if (!shuffle_)
       shuffle_.emplace(tools_, *job_, assignment_.attempt(), path, [this] { on_change_(true); });
@@ -208,8 +206,8 @@ env::Routine<Status> WorkerAttempt::GetInput() {
   map_.path = path;
   map_.path_offset = split.first();
   map_.output = output_;
-  map_.scratch = folder_ + "/spill";
-  if (MaySkip(spec(), assignment_.failures())) map_.skipped = folder_ + "/skipped";
+  map_.scratch = prefix_ + "spill";
+  if (MaySkip(spec(), assignment_.failures())) map_.skipped = prefix_ + "skipped";
   for (const jobspb::Assignment::Input& more : assignment_.more_files()) {
     const std::string copy = absl::StrCat(path, "-", map_.more_files.size());
     map_.more_files.push_back({{more.path(), SizeOfContent(more.content())}, copy});
@@ -225,19 +223,22 @@ env::Routine<Status> WorkerAttempt::GetInput() {
 // Each call gives them an empty folder.
 env::Future<Status> WorkerAttempt::MakeItsPrograms() {
   return tools_.Run([this, shipped = *job_->shipped().items]() mutable {
-    programs_.reset();
-    if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
+    ReturnPrograms(/*succeeded=*/false);
     setup_.emplace(AttemptSetup{spec(), identity_, programs_folder_, std::move(shipped), progress_,
                                 job_->folder(),
                                 std::bind_front(&ScratchFiles::SetCharge, &files_)});
-    if (Status s = files_.CreateDirectories(programs_folder_); !s.ok()) {
-      return Status(StatusCode::kResourceExhausted, s.message());
-    }
-    Result<std::unique_ptr<AttemptPrograms>> made = tools_.context.options.make_programs(*setup_);
-    const Status status = made.status();
-    if (made.ok()) programs_ = *std::move(made);
-    return status;
+    const Result<AttemptPrograms*> lent = kept_programs_.Lend(files_, *setup_);
+    if (lent.ok()) programs_ = *lent;
+    return lent.status();
   });
+}
+
+// On the thread.
+void WorkerAttempt::ReturnPrograms(bool succeeded) {
+  if (!setup_) return;
+  programs_ = nullptr;
+  kept_programs_.TakeBack(succeeded);
+  static_cast<void>(files_.SetCharge(setup_->folder, 0));
 }
 
 env::Future<WorkerAttempt::Outcome> WorkerAttempt::RunTask() {
@@ -262,7 +263,7 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
   Outcome outcome;
   TaskResult& result = outcome.result;
   result = is_map() ? RunMap(tools, map_)
-                    : RunReduce(tools, {std::move(inputs), output_, folder_ + "/merge"});
+                    : RunReduce(tools, {std::move(inputs), output_, prefix_ + "merge"});
   if (result.status.ok() && MakesMapFile()) {
     result.status = MapFileOf(result).WriteIndex(files_, result.ranges);
   }
@@ -275,7 +276,7 @@ WorkerAttempt::Outcome WorkerAttempt::RunTaskOnThread(std::vector<ReduceInput> i
   const SharedBytes tail = SharedBytes::Copy(
       std::string_view(text).substr(text.size() - std::min(text.size(), kMaxLogBytes)));
   if (tail.empty()) return outcome;
-  const Status written = WritePieces(files_, folder_ + "/log", 0, {&tail, 1});
+  const Status written = WritePieces(files_, prefix_ + "log", 0, {&tail, 1});
   if (written.ok()) {
     outcome.log_bytes = tail.size();
   } else {
@@ -308,7 +309,7 @@ env::Routine<> WorkerAttempt::UploadOutputs(const Outcome& outcome) {
     part.set_etag(file.etag);
   }
   if (outcome.log_bytes == 0) co_return;
-  const std::string path = folder_ + "/log";
+  const std::string path = prefix_ + "log";
   UploadedFile& file = uploads_.emplace_back();
   const Status stored = co_await UploadFile(tools_, path, outcome.log_bytes, file);
   if (!stored.ok()) co_return NoteLostLog(identity_, stored);
@@ -396,14 +397,13 @@ void WorkerAttempt::Stop(Stage stage) {
 
 // The slot's next attempt waits behind this on the thread.
 void WorkerAttempt::Clean() {
-  auto clean = [this, keep_output = map_file_.has_value(), half_shipped = shipping_to_] {
-    programs_.reset();
-    if (setup_) RemoveWorkerFolder(tools_.context, programs_folder_);
-    static_cast<void>(files_.SetCharge(programs_folder_, 0));
+  auto clean = [this, succeeded = step_ == Stage::kReporting && report_.has_success(),
+                keep_output = map_file_.has_value(), half_shipped = shipping_to_] {
+    ReturnPrograms(succeeded);
     // A file that cannot be removed now goes with the job's folder, or with the worker's.
     if (!keep_output) static_cast<void>(files_.Remove(output_));
     if (!half_shipped.empty()) static_cast<void>(env::RemoveTree(files_, half_shipped));
-    static_cast<void>(env::RemoveTree(files_, folder_));
+    files_.RemoveAll(prefix_);
     return files_.held();
   };
   env::OnWorker(tools_.thread, std::move(clean), [this](uint64_t held) {

@@ -14,18 +14,25 @@
 
 #include "proto/cairn/jobs.pb.h"
 #include "src/services/jobs/worker/job.h"
+#include "src/services/jobs/worker/kept_programs.h"
 #include "src/services/jobs/worker/shuffle.h"
 #include "src/services/jobs/worker/transfers.h"
 
 namespace cairn::jobs {
+
+struct WorkerSlot {
+  KeptPrograms programs;  // the thread's
+  std::unique_ptr<env::Worker> thread;
+  uint64_t last_job = 0;
+};
 
 class WorkerAttempt {
  public:
   // It has ended, or has news that the planner must hear at once (`urgent`). It must not destroy it.
   using OnChange = std::function<void(bool urgent)>;
 
-  // It begins at once. Destroy it when it has ended, or after `thread`.
-  WorkerAttempt(WorkerContext& context, env::Worker& thread, std::shared_ptr<WorkerJob> job,
+  // It begins at once. Destroy it when it has ended, or after the slot's thread.
+  WorkerAttempt(WorkerContext& context, WorkerSlot& slot, std::shared_ptr<WorkerJob> job,
                 jobspb::Assignment assignment, uint64_t session, OnChange on_change);
 
   // Ends it without a report. It does nothing once the report is on its way.
@@ -69,6 +76,7 @@ class WorkerAttempt {
   void EndShipping();
   env::Routine<Status> GetInput();
   env::Future<Status> MakeItsPrograms();
+  void ReturnPrograms(bool succeeded);
   env::Future<Outcome> RunTask();
   Outcome RunTaskOnThread(std::vector<ReduceInput> inputs, bool encrypted);
   KeptMapFile MapFileOf(const TaskResult& result) const;
@@ -84,7 +92,8 @@ class WorkerAttempt {
   const jobspb::Assignment assignment_;
   const OnChange on_change_;
   const env::Time began_;
-  const std::string folder_;           // of the task
+  // It begins the paths of the task's other files. A folder would cost more than a small map.
+  const std::string prefix_;
   const std::string programs_folder_;  // no file of ours is where programs can write
   const std::string output_;           // the task's: a map file, or a part
   TaskIdentity identity_;
@@ -94,7 +103,8 @@ class WorkerAttempt {
   ScratchFiles files_;
   Progress progress_;
   std::optional<AttemptSetup> setup_;
-  std::unique_ptr<AttemptPrograms> programs_;  // the loop may look at it in Stage::kTask
+  KeptPrograms& kept_programs_;
+  AttemptPrograms* programs_ = nullptr;  // the loop may look at it in Stage::kTask
 
   const AttemptTools tools_;
   Stage step_ = Stage::kInput;

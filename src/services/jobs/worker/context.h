@@ -27,7 +27,7 @@ struct WorkerContext {
   env::Executor& executor;
   const objects::Writer writer;
   const WorkerOptions options;  // `remove_tree` is set
-  const std::string root;       // has the folders of jobs and attempts
+  const std::string root;       // has the folders of jobs and programs
   objects::Caller caller;
   EncryptedFiles files{writer.env.files, root};
   DiskBudget disk{writer.env.files, root, options.disk_bytes, options.free_bytes};

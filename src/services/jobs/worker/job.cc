@@ -87,14 +87,14 @@ void WorkerJob::Remove(std::string path, uint64_t bytes) {
   if (context_.keeper == nullptr) return;
   context_.keeper->Run(
       [&context = context_, path = std::move(path), bytes] {
-        RemoveWorkerFolder(context, path);
+        RemoveWorkerFolder(context.options, path);
         context.disk.Return(bytes);
       },
       [] {});
 }
 
-void RemoveWorkerFolder(const WorkerContext& context, const std::string& path) {
-  const Status removed = context.options.remove_tree(path);
+void RemoveWorkerFolder(const WorkerOptions& options, const std::string& path) {
+  const Status removed = options.remove_tree(path);
   if (!removed.ok()) log::Warn("cannot remove files of a job", {{"error", removed}});
 }
 

@@ -77,6 +77,6 @@ class WorkerJob {
 };
 
 // On any thread. It logs a failure, since nobody could do more about it.
-void RemoveWorkerFolder(const WorkerContext& context, const std::string& path);
+void RemoveWorkerFolder(const WorkerOptions& options, const std::string& path);
 
 }  // namespace cairn::jobs

@@ -121,6 +121,14 @@ Status ScratchFiles::Remove(const std::string& path) {
   return removed;
 }
 
+void ScratchFiles::RemoveAll(const std::string& prefix) {
+  auto next = charges_.lower_bound(prefix);
+  while (next != charges_.end() && next->first.starts_with(prefix)) {
+    const std::string path = (next++)->first;
+    static_cast<void>(Remove(path));
+  }
+}
+
 Status ScratchFiles::Note(Status status) {
   if (!status.ok()) troubled_ = true;
   return status;

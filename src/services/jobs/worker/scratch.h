@@ -51,6 +51,8 @@ class ScratchFiles final : public env::ForwardingFileSystem {
   bool over_budget() const { return over_budget_; }
   // For a folder that programs write: it now takes so much.
   Status SetCharge(const std::string& path, uint64_t bytes);
+  // Removes the files that were written through it, and whose paths begin so. It ignores failures.
+  void RemoveAll(const std::string& prefix);
   // An operation has failed, so a task's error is this machine's fault.
   bool troubled() const { return troubled_; }
   void ForgetTrouble() { troubled_ = false; }

@@ -31,16 +31,18 @@ class BeatingWorker final : public Worker {
         review_(context_.executor, [this] { Review(); }) {
     slots_.reserve(options.slots);
     while (slots_.size() < options.slots) {
-      slots_.push_back(context_.executor.NewWorker("slot", env::Priority::kOrdinary));
+      slots_.push_back({KeptPrograms(context_.options),
+                        context_.executor.NewWorker("slot", env::Priority::kOrdinary)});
     }
   }
 
   ~BeatingWorker() override {
     for (const auto& [id, attempt] : attempts_) attempt->Cancel();
-    slots_.clear();
+    for (WorkerSlot& slot : slots_) slot.thread.reset();
     context_.keeper.reset();
+    slots_.clear();
     attempts_.clear();
-    RemoveWorkerFolder(context_, context_.root);
+    RemoveWorkerFolder(context_.options, context_.root);
   }
 
   void SetPlace(env::Address address, std::string near) override {
@@ -85,7 +87,18 @@ class BeatingWorker final : public Worker {
 
   void Forget() {
     for (const auto& [id, attempt] : attempts_) attempt->Abandon();
-    jobs_.clear();
+    while (!jobs_.empty()) EndJob(jobs_.begin()->first);
+  }
+
+  // Its attempts are abandoned, so they return their programs before this reaches a slot's thread.
+  void EndJob(uint64_t id) {
+    const auto job = jobs_.extract(id);
+    if (!job) return;
+    for (WorkerSlot& slot : slots_) {
+      slot.thread->Run(
+          [&programs = slot.programs, folder = job.mapped()->folder()] { programs.EndJob(folder); },
+          [] {});
+    }
   }
 
   // The next beat cancels this one, so only the orders for the latest are obeyed.
@@ -133,7 +146,7 @@ class BeatingWorker final : public Worker {
       for (const auto& [id, attempt] : attempts_) {
         if (attempt->job() == job) attempt->Abandon();
       }
-      jobs_.erase(job);
+      EndJob(job);
     }
     for (const uint64_t id : orders.cancel()) {
       if (const auto found = attempts_.find(id); found != attempts_.end()) found->second->Cancel();
@@ -155,29 +168,34 @@ class BeatingWorker final : public Worker {
 
   void Start(const jobspb::Assignment& assignment) {
     const auto job = jobs_.find(assignment.attempt().task().job());
-    env::Worker* slot = FreeSlot();
+    WorkerSlot* slot = FreeSlot(assignment.attempt().task().job());
     if (job == jobs_.end() || slot == nullptr || attempts_.contains(assignment.attempt().id()))
       return;
+    slot->last_job = job->first;
     attempts_[assignment.attempt().id()] = std::make_unique<WorkerAttempt>(
         context_, *slot, job->second, assignment, session_,
         [this](bool urgent) { urgent ? BeatSoon() : review_.Request(); });
   }
 
-  env::Worker* FreeSlot() const {
+  // If possible, one that has kept the job's programs, or else one that keeps none.
+  WorkerSlot* FreeSlot(uint64_t job) {
     std::set<const env::Worker*> taken;
     for (const auto& [id, attempt] : attempts_) {
       if (attempt->takes_slot()) taken.insert(&attempt->thread());
     }
-    for (const std::unique_ptr<env::Worker>& slot : slots_) {
-      if (!taken.contains(slot.get())) return slot.get();
+    WorkerSlot* free = nullptr;
+    for (WorkerSlot& slot : slots_) {
+      if (taken.contains(slot.thread.get())) continue;
+      if (slot.last_job == job) return &slot;
+      if (free == nullptr || !jobs_.contains(slot.last_job)) free = &slot;
     }
-    return nullptr;
+    return free;
   }
 
   const std::unique_ptr<env::FileLock> lock_;
   WorkerContext context_;
   MapServer server_;
-  std::vector<std::unique_ptr<env::Worker>> slots_;
+  std::vector<WorkerSlot> slots_;
   std::map<uint64_t, std::shared_ptr<WorkerJob>> jobs_;
   std::map<uint64_t, std::unique_ptr<WorkerAttempt>> attempts_;
   std::string near_;

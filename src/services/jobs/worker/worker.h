@@ -21,7 +21,7 @@
 
 namespace cairn::jobs {
 
-// Describes the programs of an attempt, and outlives them.
+// Describes the programs of an attempt, and lives as long as that. `spec` stays for the whole job.
 struct AttemptSetup {
   const Spec& spec;
   TaskIdentity task;
@@ -43,10 +43,17 @@ class AttemptPrograms : public Programs {
   virtual std::string Stderr() const = 0;
   // The last `reporter:status:`. The loop asks for it while the task runs on its thread.
   virtual std::string ReportedStatus() const = 0;
+
+  // After an attempt has succeeded: ends and removes all that its programs have left. False: that is
+  // not certain, so they serve no other attempt.
+  [[nodiscard]] virtual bool Reset() = 0;
+  // After Reset: they now belong to this attempt, which has the same job, folder and limits.
+  virtual void Continue(const AttemptSetup& setup) = 0;
 };
 
 // Runs on the slot's thread, and may block. The result is destroyed there too. An error fails the
-// attempt. It is not called if the task has no Step::Kind::kProgram.
+// attempt. It is not called if the task has no Step::Kind::kProgram, or if the slot has kept the
+// programs of its last attempt.
 using MakePrograms = std::function<Result<std::unique_ptr<AttemptPrograms>>(const AttemptSetup&)>;
 
 struct WorkerOptions {
