@@ -47,11 +47,13 @@ std::vector<std::string> Seeds() {
                                      {1, Block::Form::kPatch, 2, "\2\0\7\0fghijkl"sv},
                                      {300, Block::Form::kDrop}};
   std::vector<std::string> seeds(6);
-  Encode(Request{1, 1, Begin{{2, 3}, Begin::Lock::kYes, 4, 5}}, &seeds[0]);
+  Encode(Request{1, 1, Begin{{2, 3}, Begin::Lock::kYes, 4, 5, true, {6, 7}}}, &seeds[0]);
   Encode(Request{1, 2, Read{{2, 3}, 4, 5}}, &seeds[1]);
   Encode(Request{1, 3, Write{4, {2, 3}, 1, true, 1 << 30, blocks}}, &seeds[2]);
   Encode(Request{1, 4, Abort{4, {2, 3}}}, &seeds[3]);
-  Encode(Reply{1, Outcome::kGone, "text", {{2, 3}, 4, 5}, 6, true, blocks}, &seeds[4]);
+  Encode(
+      Reply{1, Outcome::kGone, "text", {{2, 3}, 4, 5}, 6, true, blocks, true, {{3, 4}, 5}, blocks},
+      &seeds[4]);
   Encode(Reply{.blocks = {{7, Block::Form::kWhole, 8, whole}}}, &seeds[5]);
   return seeds;
 }

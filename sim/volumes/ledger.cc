@@ -96,6 +96,15 @@ void Ledger::OnLooked(uint64_t id, int64_t revision) {
   if (applied == 0 || applied > revision) Bar(id, "its program has looked, and not seen it");
 }
 
+const File* Ledger::OnProvisional(const volumes::Commit& commit, uint64_t size) {
+  const auto found = attempts_.find(commit.id);
+  if (found != attempts_.end() && found->second.base + 1 == commit.revision &&
+      found->second.file.size == size)
+    return &found->second.file;
+  violations_.Report("chain", fmt::format("nobody has proposed the turn at {}", commit.revision));
+  return nullptr;
+}
+
 const File* Ledger::OnSnapshot(const volumes::Commit& commit, uint64_t size, env::Time since) {
   const auto version = chain_.find(commit.revision);
   if (version == chain_.end() || version->second.head.commit != commit ||

@@ -41,6 +41,9 @@ class Ledger {
   // The snapshot must have all that was acknowledged before `since`. Null after a violation.
   const File* OnSnapshot(const volumes::Commit& commit, uint64_t size, env::Time since);
 
+  // The same for the snapshot of an early turn, which need not be applied.
+  const File* OnProvisional(const volumes::Commit& commit, uint64_t size);
+
   size_t empty_commits() const { return empty_commits_; }
 
  private:

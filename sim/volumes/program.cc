@@ -37,8 +37,9 @@ void Program::Next() {
     return;
   }
   read_pause_.reset();
-  Start(OneOf(random(), {Plan::kRead, Plan::kRead, Plan::kRead, Plan::kWrite, Plan::kWrite,
-                         Plan::kWrite, Plan::kReadThenLock, Plan::kWriteWithoutLock}),
+  Start(OneOf(random(),
+              {Plan::kRead, Plan::kRead, Plan::kRead, Plan::kWrite, Plan::kWriteEarly,
+               Plan::kWriteEarly, Plan::kWriteEarly, Plan::kReadThenLock, Plan::kWriteWithoutLock}),
         random().Below(6));
 }
 
@@ -48,6 +49,8 @@ void Program::ReadAll() {
 }
 
 void Program::Write() { Start(Plan::kWrite, 1); }
+
+void Program::WriteEarly() { Start(Plan::kWriteEarly, 1); }
 
 void Program::ReadSlowly(env::Duration length, env::Duration pause) {
   read_pause_ = pause;
@@ -61,7 +64,7 @@ void Program::Start(Plan plan, size_t reads) {
   plan_ = plan;
   started_ = process_.world().now();
   reads_ = reads;
-  const bool locks = plan == Plan::kWrite || plan == Plan::kHold;
+  const bool locks = plan == Plan::kWrite || plan == Plan::kWriteEarly || plan == Plan::kHold;
   // A member's clock may run slowly, so it may take its copy for younger than it is.
   const env::Time since = process_.world().now() - (locks ? env::Duration(0) : 2 * max_stale_);
   const auto begun = [this, since](const Status& status) { OnBegun(status, since); };
@@ -72,7 +75,7 @@ void Program::Start(Plan plan, size_t reads) {
     // As when SQLite's busy handler gives up.
     impatience_ = process_.Schedule(process_.Now() + Moment(), [this] { Finish(OkStatus()); });
   };
-  session_.BeginWriting(queued, begun);
+  session_.BeginWriting(queued, begun, plan == Plan::kWriteEarly);
 }
 
 void Program::OnBegun(const Status& status, env::Time since) {
@@ -80,7 +83,10 @@ void Program::OnBegun(const Status& status, env::Time since) {
   if (!status.ok()) return Finish(status);
   Ledger& ledger = setting_.ledger;
   if (unsettled_ != 0) ledger.OnLooked(std::exchange(unsettled_, 0), session_.revision());
-  file_ = ledger.OnSnapshot({session_.revision(), session_.commit_id()}, session_.size(), since);
+  const volumes::Commit commit{session_.revision(), session_.commit_id()};
+  setting_.counts["early turns"] += provisional() ? 1 : 0;
+  file_ = provisional() ? ledger.OnProvisional(commit, session_.size())
+                        : ledger.OnSnapshot(commit, session_.size(), since);
   if (session_.stats().wrong_patches > 0)
     setting_.violations.Report("blocks", "a patch does not give the block of its checksum");
   if (file_ != nullptr && plan_ != Plan::kHold) Step();
@@ -100,9 +106,11 @@ void Program::Step() {
 }
 
 void Program::ReadBlock(uint64_t block) {
-  session_.Read(block, [this, block](const Status& status) {
+  const uint64_t shared = session_.stats().shared_blocks;
+  session_.Read(block, [this, block, shared](const Status& status) {
     if (!status.ok()) return Finish(status);
     ++setting_.counts["reads"];
+    setting_.counts["shared blocks"] += session_.stats().shared_blocks - shared;
     if (std::string_view(session_.Cached(block), kBlockBytes) != file_->Block(block)) {
       setting_.violations.Report("blocks", fmt::format("block {} at revision {} has other bytes",
                                                        block, session_.revision()));
@@ -114,6 +122,7 @@ void Program::ReadBlock(uint64_t block) {
 void Program::Change() {
   changed_ = *file_;
   dirty_.clear();
+  if (provisional() && working_ && random().Chance(0.2)) return Commit();
   const size_t most = setting_.options.keys;
   // The last trials need a file that is larger than a cache.
   if (changed_.blocks.empty() || !working_ || random().Chance(0.2)) {
@@ -124,6 +133,10 @@ void Program::Change() {
   const bool large = working_ && random().Chance(0.25);
   for (size_t n = large ? random().Between(3, 2 * most) : random().Between(1, 2); n > 0; --n)
     ChangeBlock(random().Below(changed_.blocks.size()), random().Chance(0.15));
+  Commit();
+}
+
+void Program::Commit() {
   const int64_t base = session_.revision();
   session_.Commit(*this, changed_.size, [this](const Status& status) { OnCommitted(status); });
   setting_.ledger.OnAttempt(session_.attempt_id(), base, changed_);

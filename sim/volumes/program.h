@@ -37,16 +37,18 @@ class Program final : private volumes::DirtyBlocks {
   // Each of these needs an idle program, and makes one transaction.
   void ReadAll();
   void Write();
+  void WriteEarly();
   void ReadSlowly(env::Duration length, env::Duration pause);
   void HoldLock();                 // it stays busy
   void CommitHeld() { Change(); }  // after HoldLock
 
   bool idle() const { return !busy_; }
   bool locked() const { return session_.locked(); }
+  bool provisional() const { return session_.provisional(); }
   const Status& last() const { return last_; }  // the outcome of the last transaction
 
  private:
-  enum class Plan : uint8_t { kRead, kWrite, kReadThenLock, kWriteWithoutLock, kHold };
+  enum class Plan : uint8_t { kRead, kWrite, kWriteEarly, kReadThenLock, kWriteWithoutLock, kHold };
 
   void Next();
   void Start(Plan plan, size_t reads);
@@ -54,6 +56,7 @@ class Program final : private volumes::DirtyBlocks {
   void Step();
   void ReadBlock(uint64_t block);
   void Change();
+  void Commit();
   void ChangeBlock(size_t block, bool much);
   void OnCommitted(const Status& status);
   void Finish(const Status& status);

@@ -13,6 +13,7 @@
 #include "sim/simulation.h"
 #include "sim/volumes/program.h"
 #include "src/cluster/member/store_handle.h"
+#include "src/services/volumes/session/heap_memory.h"
 #include "src/services/volumes/wiring/store_kind.h"
 
 namespace cairn::sim::volume {
@@ -75,14 +76,28 @@ class Port final : private member::GroupObserver {
 class VolumesRun final : public Simulation {
  public:
   VolumesRun(const RunOptions& options, const Settings& settings)
-      : Simulation(
-            options,
-            {.patience = UsualTimeout(options),
-             .look_every = kLookEvery,
-             .counted = {"abandoned uploads", "commits", "compactions", "cuts", "dead programs",
-                         "empty commits", "far-off clocks", "kept turns", "lagging members",
-                         "late writes", "moves", "paused programs", "pinned readers", "reads",
-                         "refused commits", "unknown outcomes", "waits for the lock"}}),
+      : Simulation(options, {.patience = UsualTimeout(options),
+                             .look_every = kLookEvery,
+                             .counted = {"abandoned uploads",
+                                         "commits",
+                                         "compactions",
+                                         "cuts",
+                                         "dead programs",
+                                         "early turns",
+                                         "empty commits",
+                                         "far-off clocks",
+                                         "kept turns",
+                                         "lagging members",
+                                         "late writes",
+                                         "lost bases",
+                                         "moves",
+                                         "paused programs",
+                                         "pinned readers",
+                                         "reads",
+                                         "refused commits",
+                                         "shared blocks",
+                                         "unknown outcomes",
+                                         "waits for the lock"}}),
         settings_(settings) {
     const auto adjust = [this](size_t, member::MemberOptions& member) {
       volumes::AddStoreKind(member, settings_.patch_bytes);
@@ -185,7 +200,8 @@ class VolumesRun final : public Simulation {
     session.silence = milliseconds(OneOf(random_, {300, 1500}));
     session.max_stale = milliseconds(OneOf(random_, {0, 0, 0, 200}));
     session.cache_blocks = OneOf<size_t>(random_, {4, 64});
-    session.part_bytes = OneOf<size_t>(random_, {1, 100, 9000});
+    session.part_bytes = OneOf<size_t>(random_, {1, 100, 9000, 9000});
+    if (random_.Chance(0.8)) session.shared = shared_;
     return session;
   }
 
@@ -231,10 +247,26 @@ class VolumesRun final : public Simulation {
       Client& client = clients_[random_.Below(clients_.size())];
       if (client.host->observed() == nullptr) Launch(client, AnySession(), &Program::Work);
       if (disturbs_ && random_.Chance(0.05)) Disturb(*client.host);
+      if (disturbs_ && random_.Chance(0.1)) DisturbSharedCache();
       if (settings_.moves && random_.Chance(0.03)) Move();
       if (disturbs_ && random_.Chance(0.02)) SetOneClockFarOff();
       return false;
     });
+  }
+
+  void DisturbSharedCache() {
+    std::string& bytes = shared_->bytes;
+    if (random_.Chance(0.5)) {
+      // A program has died while it wrote a slot.
+      bytes[bytes.size() - 1 - random_.Below(shared_->slots() * volumes::kBlockBytes)] ^= 1;
+      return;
+    }
+    // A program has reached a fork of the volume under the same name.
+    volumes::SharedCache stranger(shared_);
+    const int64_t revision = stranger.Offer().revision + static_cast<int64_t>(random_.Below(3)) - 1;
+    stranger.MoveTo({{std::max<int64_t>(revision, 2), random_.Next()}, bytes.size()}, {}, true);
+    const std::string other(volumes::kBlockBytes, 'f');
+    for (size_t block = 0; block < shared_->slots(); ++block) stranger.Put(block, other.data());
   }
 
   void SetOneClockFarOff() {
@@ -443,7 +475,42 @@ class VolumesRun final : public Simulation {
           !TurnRound(round))
         return false;
     }
-    return FailoverTrial() && AwaitCopies() && StopTrial();
+    return FailoverTrial() && AwaitCopies() && LostBaseTrial() && AwaitCopies() && StopTrial();
+  }
+
+  // A leader dies with a commit that only it has, and on which the next writer has built. If the
+  // first writer lives, both commits must succeed. Otherwise the second must come to an end.
+  bool LostBaseTrial() {
+    const std::vector<size_t> copies = Copies();
+    const size_t leader = copies.front();
+    Client& first = AddClient(HastySession(leader, copies[1]), &Program::HoldLock);
+    if (!Must("nobody gets the lock", [&] { return first.program->locked(); })) return false;
+    const Client& second = AddClient(HastySession(leader, copies[2]), &Program::WriteEarly);
+    world_.RunFor(kLookEvery * 5 / 2);
+    const Term term = cluster_.member(leader, kVolumeGroup)->replica().term();
+    for (size_t i = 0; i < options_.members; ++i) {
+      if (i != leader) world_.network().Block(cluster_.host(leader), cluster_.host(i));
+    }
+    Order(first, &Program::CommitHeld);
+    world_.RunFor(kLookEvery);
+    const bool builds = second.program->provisional(), dies = random_.Chance(0.3);
+    counts_["lost bases"] += builds ? 1 : 0;
+    dies ? first.host->Kill(CrashKind::kProcess) : first.host->process()->Pause();
+    cluster_.host(leader).Kill(CrashKind::kProcess);
+    if (!AwaitSuccessor(term)) return false;
+    world_.network().HealAll();
+    world_.RunFor(Grace() / 5);
+    if (!dies) first.host->process()->Resume();
+    if (!AwaitIdle(first) || !AwaitIdle(second)) return false;
+    if (cluster_.host(leader).observed() == nullptr) cluster_.Start(leader);
+    // With slow syncs, the first writer's commit may take longer than the second waits.
+    if (!builds || dies || options_.world.disk.sync_max > milliseconds(10))
+      return violations_.empty();
+    for (const Status& status : {first.program->last(), second.program->last()}) {
+      if (!status.ok())
+        violations_.Report("turns", "after a lost base, a writer gets " + status.ToString());
+    }
+    return violations_.empty();
   }
 
   // The member of a silent holder stops in order. That is not the holder's death, so its turn lasts.
@@ -554,27 +621,27 @@ class VolumesRun final : public Simulation {
     return violations_.empty();
   }
 
-  // Restarts that member, and waits for the leader of a later term.
-  bool ReplaceLeader(size_t i, bool orderly) {
-    const Term term = cluster_.member(i, kVolumeGroup)->replica().term();
+  bool AwaitSuccessor(Term term) {
     const auto is_replaced = [&] {
       return AnyCopy([&](auto& copy) {
         return copy.replica().leader() != kNobody && copy.replica().term() > term;
       });
     };
-    const auto await_successor = [&] {
-      return RunUntil(patience(), is_replaced) ||
-             Stalls("liveness", "the volume gets no new leader");
-    };
+    return RunUntil(patience(), is_replaced) || Stalls("liveness", "the volume gets no new leader");
+  }
+
+  // Restarts that member, and waits for the leader of a later term.
+  bool ReplaceLeader(size_t i, bool orderly) {
+    const Term term = cluster_.member(i, kVolumeGroup)->replica().term();
     if (orderly) {
       member::GroupMember* const copy = cluster_.member(i, kVolumeGroup);
       copy->env().executor.Post(
           [copy] { copy->replica().TransferLeadership(kNobody, [](const Status&) {}); });
-      if (!await_successor()) return false;
+      if (!AwaitSuccessor(term)) return false;
       world_.RunFor(kLookEvery);
     }
     cluster_.host(i).Kill(CrashKind::kProcess);
-    if (!await_successor()) return false;
+    if (!AwaitSuccessor(term)) return false;
     if (cluster_.host(i).observed() == nullptr) cluster_.Start(i);
     return true;
   }
@@ -604,6 +671,8 @@ class VolumesRun final : public Simulation {
   Ledger ledger_{violations_};
   std::map<size_t, std::weak_ptr<Port>> ports_;               // by member
   std::vector<std::shared_ptr<volumes::VolumeStats>> stats_;  // of each process
+  // The programs under faults use it as if they ran on one machine. A file may have more blocks.
+  const std::shared_ptr<volumes::HeapMemory> shared_ = std::make_shared<volumes::HeapMemory>(10);
   std::deque<Client> clients_;
   bool disturbs_ = false, hold_next_commit_ = false, stop_next_upload_ = false;
 };

@@ -21,21 +21,26 @@ constexpr int kSavesInAHistory = 16;
 constexpr env::Duration kLongestUnsaved = std::chrono::hours(1);
 // An idle writer on a leader that dies cannot report, and would hold up the others.
 constexpr int kIdleWriterTicks = 4;
+// An early turn mostly comes sooner. Telling its writer to wait would cost it a second query.
+constexpr env::Duration kShortWaitForLock = env::milliseconds(10);
 
 std::string LockAnswer(uint64_t number) { return codec::Encode(number); }
 
 }  // namespace
 
-std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag) {
+std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag, bool early) {
   std::string query =
       codec::Encode(codec::Fixed(kLockQuery), codec::Fixed(ask), ticket.session, ticket.tag);
   if (first_tag != 0) codec::Append(&query, first_tag);
+  if (early) codec::Append(&query, true);
   return query;
 }
 
-std::optional<LogIndex> GrantOf(std::string_view answer) {
-  const uint64_t number = WireReader(answer).Varint();
-  return number == 0 ? std::nullopt : std::optional(LogIndex(number - 1));
+std::optional<LockGrant> GrantOf(std::string_view answer) {
+  WireReader r(answer);
+  const uint64_t number = r.Varint();
+  if (number == 0) return std::nullopt;
+  return LockGrant{LogIndex(number - 1), std::string(r.rest())};
 }
 
 Duties::Duties(const VolumeParts& parts)
@@ -68,12 +73,14 @@ void Duties::EnterTerm(Term term) {
   if (term_ == term) return;
   const env::Time now = parts_.executor.Now();
   // The holder may have no stream that could report it. And without one, nobody need wait for it.
-  const bool knows = term_ != Term() &&
+  // But the writers of pending commits may have to repeat them, and one name cannot say that.
+  const bool knows = term_ != Term() && pending_.empty() &&
                      (elected_ ? now - *elected_ >= parts_.times.lock_grace : !queue_.InDoubt(now));
   if (knows && !MUTATION("volumes-lock-not-handed-over"))
     TellLeader(LockAsk::kHandOver, queue_.Holder(now).value_or(Ticket()));
   term_ = term;
   queue_.Clear();
+  pending_.Clear();
   writers_ = {};
   grants_.clear();
   elected_ = upload_heard_ = now;
@@ -89,8 +96,10 @@ void Duties::AwaitLastHolder() {
   if (listed) writers_.Inherit(*listed, parts_.executor.Now());
   // Without a list, only the first writer of a new volume need not wait.
   const bool may_be_held = listed ? !listed->empty() : parts_.machine.head().commit.id != 0;
-  if (may_be_held && !MUTATION("volumes-election-frees-lock"))
-    queue_.Doubt(*elected + parts_.times.lock_grace);
+  if (!may_be_held || MUTATION("volumes-election-frees-lock")) return;
+  queue_.Doubt(*elected + parts_.times.lock_grace);
+  if (listed && listed->size() > 1 && parts_.HasEarlyTurns())
+    queue_.DoubtAll(*elected + parts_.times.lock_grace);
 }
 
 void Duties::OnReplicaChanged() {
@@ -104,6 +113,7 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
   const auto ask = static_cast<LockAsk>(r.U8());
   const Ticket ticket{r.Varint(), r.Varint()};
   const uint64_t first_tag = r.done() ? ticket.tag : r.Varint();
+  const bool early = !r.done() && r.U8() != 0;
   if (!r.done() || ask > LockAsk::kLeft) return answer(command::Malformed());
   const env::Time now = parts_.executor.Now();
   AwaitLastHolder();
@@ -115,27 +125,25 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
     Abandon("its writer has given it up");
   if (acquires) writers_.Note({ticket.session, first_tag}, now);
   const bool lacks_lock = acquires || ask == LockAsk::kRelease || ask >= LockAsk::kIdle;
-  const bool nobody_holds = lacks_lock && writers_.Report(ticket);
+  bool all_known = lacks_lock && writers_.Report(ticket);
   if (acquires) {
-    auto tell = [this, ticket, answer = std::move(answer)](WriterQueue::Place place) mutable {
-      OnPlace(ticket, place, std::move(answer));
-    };
-    queue_.Acquire(ticket, /*blocking=*/ask == LockAsk::kAwait, now, std::move(tell));
-    if (nobody_holds) queue_.EndDoubt(now);
+    Acquire(ticket, /*again=*/ask == LockAsk::kAwait, early, std::move(answer));
+    if (all_known) queue_.EndAllDoubt(now);
     return Review();
   }
   if (ask == LockAsk::kAlive) {
     if (uploads) upload_heard_ = now;
     queue_.Hear(ticket, now);
+    if (const auto holder = queue_.Holder(now)) all_known = writers_.Report(*holder);
   } else if (ask == LockAsk::kRelease) {
     queue_.Release(ticket, now);
   } else if (ask == LockAsk::kClosed && !uploads) {
     queue_.Close(ticket, parts_.times.lock_grace, now);
   } else if (ask == LockAsk::kHandOver && queue_.InDoubt(now)) {
     if (ticket.session != 0) queue_.Hear(ticket, now);
-    queue_.EndDoubt(now);
+    all_known = true;
   }
-  if (nobody_holds) queue_.EndDoubt(now);
+  if (all_known) queue_.EndAllDoubt(now);
   if (ask == LockAsk::kLeft || ask == LockAsk::kClosed) {
     writers_.Leave(ticket);
     DropIdleWriters();
@@ -144,14 +152,53 @@ void Duties::OnQuery(Term term, std::string_view query, replica::Replica::QueryD
   Review();
 }
 
-void Duties::OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::QueryDone answer) {
+void Duties::Acquire(Ticket ticket, bool again, bool early, replica::Replica::QueryDone answer) {
+  const env::Time now = parts_.executor.Now();
+  auto tell = [this, ticket, early, answer = std::move(answer)](WriterQueue::Place place) mutable {
+    OnPlace(ticket, early, place, std::move(answer));
+  };
+  queue_.Acquire(ticket, /*blocking=*/again || early, early, now, std::move(tell));
+  if (again || !early || !queue_.waiting()) return;
+  parts_.executor.Schedule(now + kShortWaitForLock, lifetime_.Guard([this, ticket] {
+    queue_.TellToWait(ticket, parts_.executor.Now());
+  }));
+}
+
+void Duties::OnPlace(Ticket ticket, bool early, WriterQueue::Place place,
+                     replica::Replica::QueryDone answer) {
   if (place == WriterQueue::Place::kOutdated)
     return answer(Status(StatusCode::kUnavailable, "the session has moved to another connection"));
   if (place == WriterQueue::Place::kWaits) return answer(LockAnswer(0));
-  if (writers_.IsListed(ticket.session))
-    return answer(LockAnswer(parts_.machine.last_command().value + 1));
+  if (writers_.IsListed(ticket.session)) {
+    std::string grant = LockAnswer(parts_.machine.last_command().value + 1);
+    if (early && !pending_.empty()) grant += pending_.Describe(parts_.machine.head());
+    return answer(std::move(grant));
+  }
   writers_.Keep(ticket, parts_.executor.Now());
-  grants_.push_back({ticket, std::move(answer)});
+  grants_.push_back({ticket, early, std::move(answer)});
+}
+
+void Duties::OnAppended(Ticket by, const Write& write) {
+  if (!leads() || elected_ || !parts_.HasEarlyTurns() || parts_.machine.upload()) return;
+  // Only then does each commit get the next revision.
+  if (parts_.store.revision() != parts_.machine.head().commit.revision) return;
+  if (pending_.MaybeAdd(parts_.machine.head(), by, write, parts_.replica.status().last_index))
+    pass_lock_on_.Request();
+}
+
+void Duties::PassLockOn() {
+  SetGate();
+  const env::Time now = parts_.executor.Now();
+  for (const PendingCommits::Entry& entry : pending_.entries()) {
+    const std::optional<Ticket> holder = queue_.Holder(now);
+    if (holder && holder->session == entry.by.session) queue_.Release(entry.by, now);
+  }
+}
+
+void Duties::SetGate() {
+  using Gate = WriterQueue::Gate;
+  const Gate gate = pending_.empty() ? Gate::kOpen : Gate::kOnlyEarly;
+  queue_.SetGate(parts_.machine.upload() ? Gate::kClosed : gate, parts_.executor.Now());
 }
 
 // At most once a tick, because some programs open a session for each transaction.
@@ -160,6 +207,7 @@ void Duties::DropIdleWriters() {
   if (now < next_drop_ || queue_.InDoubt(now)) return;
   if (const auto holder = queue_.Holder(now)) writers_.Keep(*holder, now);
   for (const Grant& grant : grants_) writers_.Keep(grant.ticket, now);
+  for (const PendingCommits::Entry& entry : pending_.entries()) writers_.Keep(entry.by, now);
   const env::Duration idle =
       writers_.size() > 1 ? kIdleWriterTicks * parts_.times.tick : parts_.times.lock_silence;
   if (writers_.MaybeDrop(idle, now)) next_drop_ = now + parts_.times.tick;
@@ -188,7 +236,8 @@ void Duties::OnListed(const Status& status) {
       // During a slow commit, the lock may have passed on.
       const Ticket holder = queue_.Holder(parts_.executor.Now()).value_or(grant.ticket);
       const bool holds = holder.session == grant.ticket.session;
-      OnPlace(grant.ticket, holds ? WriterQueue::Place::kHolds : WriterQueue::Place::kWaits,
+      OnPlace(grant.ticket, grant.early,
+              holds ? WriterQueue::Place::kHolds : WriterQueue::Place::kWaits,
               std::move(grant.answer));
     } else {
       grant.answer(status);
@@ -199,13 +248,16 @@ void Duties::OnListed(const Status& status) {
 
 void Duties::OnApplied(const std::optional<Machine::Progress>& progress) {
   const env::Time now = parts_.executor.Now();
-  queue_.SetBlocked(parts_.machine.upload().has_value(), now);
+  const bool passed_on = pending_.MaybeRetire(parts_.machine.head(), parts_.store.applied().index);
+  SetGate();
   runner_.SetTick(PollInterval());  // a quota or an alarm may be new
   // No holder can report while a new leader catches up.
   if (elected_ && now - *elected_ < parts_.times.lock_grace) elected_ = now;
   if (progress && progress->finished) {
     queue_.Release(progress->by, now);
-    queue_.EndDoubt(now);
+    // A later holder may have built on this commit.
+    if (!passed_on) queue_.EndDoubt(now);
+    if (writers_.Report(progress->by)) queue_.EndAllDoubt(now);
   } else if (progress) {
     upload_heard_ = now;
     if (leads() && !elected_) queue_.Hear(progress->by, now);
@@ -223,7 +275,7 @@ void Duties::Abandon(std::string_view why) {
 
 void Duties::Review() {
   const bool uploading = parts_.machine.upload().has_value();
-  queue_.SetBlocked(uploading, parts_.executor.Now());
+  SetGate();
   if (!leads()) return;
   ListWriters();
   if (!uploading && !queue_.waiting() && !writers_.has_work()) return;
@@ -239,6 +291,7 @@ void Duties::Tick() {
   const env::Time now = parts_.executor.Now();
   if (leads() && parts_.machine.upload() && now - upload_heard_ >= parts_.times.lock_silence)
     Abandon("its writer is silent");
+  pending_.MaybeRetire(parts_.machine.head(), parts_.store.applied().index);
   queue_.Tick(now);
   DropIdleWriters();
   Review();

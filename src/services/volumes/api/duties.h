@@ -17,6 +17,7 @@
 #include "src/env/timer.h"
 #include "src/services/volumes/api/history_ages.h"
 #include "src/services/volumes/api/parts.h"
+#include "src/services/volumes/api/pending_commits.h"
 #include "src/services/volumes/api/recent_writers.h"
 #include "src/services/volumes/api/writer_queue.h"
 #include "src/store/command/query_kind.h"
@@ -36,10 +37,15 @@ enum class LockAsk : uint8_t {
   kLeft = 7,      // the same, and its stream has closed
 };
 
-// `first_tag` is that of the session's stream.
-std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag = 0);
-// With the lock: the entry that the asker must have applied before it chooses a snapshot.
-std::optional<LogIndex> GrantOf(std::string_view answer);
+// `first_tag` is that of the session's stream. `early` is as in Begin.
+std::string EncodeLockQuery(LockAsk ask, Ticket ticket, uint64_t first_tag = 0, bool early = false);
+
+struct LockGrant {
+  LogIndex after;       // the asker must have applied this entry before it chooses a snapshot
+  std::string pending;  // from PendingCommits::Describe; empty: all earlier commits are applied
+};
+// Nothing if the asker must wait.
+std::optional<LockGrant> GrantOf(std::string_view answer);
 
 class Duties {
  public:
@@ -47,6 +53,7 @@ class Duties {
   explicit Duties(const VolumeParts& parts);
 
   void OnQuery(Term term, std::string_view query, replica::Replica::QueryDone answer);
+  void OnAppended(Ticket by, const Write& write);
   void OnApplied(const std::optional<Machine::Progress>& progress);
   void OnReplicaChanged();
   void TellLeader(LockAsk ask, Ticket ticket);
@@ -57,7 +64,11 @@ class Duties {
   bool leads() const { return parts_.replica.leader() == parts_.self; }
   void EnterTerm(Term term);
   void AwaitLastHolder();
-  void OnPlace(Ticket ticket, WriterQueue::Place place, replica::Replica::QueryDone answer);
+  void Acquire(Ticket ticket, bool again, bool early, replica::Replica::QueryDone answer);
+  void OnPlace(Ticket ticket, bool early, WriterQueue::Place place,
+               replica::Replica::QueryDone answer);
+  void PassLockOn();
+  void SetGate();
   void DropIdleWriters();
   void ListWriters();
   void OnListed(const Status& status);
@@ -78,6 +89,7 @@ class Duties {
 
   struct Grant {
     Ticket ticket;
+    bool early;
     replica::Replica::QueryDone answer;
   };
   struct SeenPin {
@@ -88,6 +100,8 @@ class Duties {
   const VolumeParts& parts_;
   WriterQueue queue_;
   RecentWriters writers_;
+  PendingCommits pending_;
+  env::TurnTask pass_lock_on_{parts_.executor, [this] { PassLockOn(); }};
   std::vector<Grant> grants_;  // that wait until their sessions are listed
   env::Time next_drop_, next_listing_;
   Term term_;                         // of the queue

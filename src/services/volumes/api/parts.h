@@ -11,6 +11,7 @@
 
 #include "src/base/memory_pool.h"
 #include "src/cluster/background/runner.h"
+#include "src/cluster/version/versions.h"
 #include "src/env/executor.h"
 #include "src/replication/replica/replica.h"
 #include "src/services/frontend/catch_up.h"
@@ -57,6 +58,7 @@ struct VolumeParts {
   Machine& machine;
   const auth::Directory& directory;
   const alarm::Alarms& alarms;
+  const version::Versions& versions;
   const frontend::CatchUp& catch_up;
   frontend::Quota& quota;
   background::Board& board;
@@ -69,6 +71,8 @@ struct VolumeParts {
   std::shared_ptr<VolumeStats> stats;
   MemoryPool::Share memory;  // that of the client port
 
+  // An older member would refuse a commit for good, although its base may still be applied.
+  bool HasEarlyTurns() const { return versions.Allows(version::kSeventh); }
   env::Time Deadline() const { return executor.Now() + times.request_timeout; }
   uint64_t UnixMs() const { return static_cast<uint64_t>(executor.UnixNanos() / 1'000'000); }
 };

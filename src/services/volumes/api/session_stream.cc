@@ -140,9 +140,9 @@ bool SessionStream::Take(Waiting& waiting) {
 
   if (read != nullptr) return TakeRead(waiting, *read);
   if (const auto* write = std::get_if<Write>(&what))
-    return TakeWrite(waiting, {write->id, write->base}, write);
+    return TakeWrite(waiting, {write->id, write->base, write->early}, write);
   if (const auto* abort = std::get_if<Abort>(&what))
-    return TakeWrite(waiting, {abort->id, abort->base}, nullptr);
+    return TakeWrite(waiting, {abort->id, abort->base, abort->early}, nullptr);
   if (begin != nullptr) {
     TakeBegin(job, *begin, waiting.refreshed);
   } else if (std::holds_alternative<End>(what)) {
@@ -218,6 +218,7 @@ void SessionStream::TakeBegin(const Job& job, const Begin& begin, bool refreshed
   if (!locks && (lock_ || may_hold)) Release(job.ticket);
   is_new_ = false;
   beginning_ = Beginning{job, begin};
+  early_turn_.clear();
   if (locks) {
     lock_ = job.ticket;
     holds_ = false;
@@ -241,7 +242,8 @@ void SessionStream::AskForLock(LockAsk ask) {
   if (begin.lock == Begin::Lock::kIfUnchanged && begin.have.revision < head().commit.revision)
     return FailBegin(Conflict());
   const Ticket ticket = beginning_->job.ticket;
-  parts().replica.AskLeader(EncodeLockQuery(ask, ticket, first_tag_), parts().Deadline(),
+  const bool early = begin.early && begin.lock == Begin::Lock::kYes && parts().HasEarlyTurns();
+  parts().replica.AskLeader(EncodeLockQuery(ask, ticket, first_tag_, early), parts().Deadline(),
                             IfOpen([this, tag = ticket.tag](const Result<std::string>& answer) {
                               if (beginning_ && beginning_->job.ticket.tag == tag)
                                 OnLockAnswer(answer);
@@ -261,10 +263,12 @@ void SessionStream::OnLockAnswer(const Result<std::string>& answer) {
 
 void SessionStream::OnApplied() {
   if (!beginning_ || !beginning_->grant) return;
-  if (parts().store.applied().index < *beginning_->grant) return api_->TellOfNextEntry(number_);
+  if (parts().store.applied().index < beginning_->grant->after)
+    return api_->TellOfNextEntry(number_);
   holds_ = true;
   NoteLife();
   told_ = heard_;
+  early_turn_ = std::move(beginning_->grant->pending);
   AnswerBegin(0);
 }
 
@@ -279,22 +283,53 @@ void SessionStream::AnswerBegin(uint64_t age_ms) {
     return FailBegin(Conflict());
   Result<Snapshot> snapshot = begin.at_ms == 0 ? head() : CommitAt(store, head(), begin.at_ms);
   if (!snapshot.ok()) return FailBegin(snapshot.status());
-  api_->duties().Protect(*snapshot);
-
-  Reply reply{.tag = beginning_->job.ticket.tag, .snapshot = *snapshot, .age_ms = age_ms};
+  Reply reply;
+  if (!Decode(early_turn_, &reply)) return FailBegin(command::Malformed());
+  if (reply.pending.commit.revision <= head().commit.revision) {
+    reply = {.snapshot = *snapshot};
+  } else if (reply.snapshot.commit.revision < store.compacted_revision()) {
+    return FailBegin({StatusCode::kUnavailable, "the lock has come too late"});
+  }
+  reply.tag = beginning_->job.ticket.tag;
+  reply.age_ms = age_ms;
+  api_->duties().Protect(reply.snapshot);
+  const Result<std::string> changes = ChangesFor(begin, had.ok(), reply);
+  if (!changes.ok()) return FailBegin(changes.status());
   std::string bytes;
   Encode(reply, &bytes);
-  Snapshot shown = *snapshot;
-  if (MUTATION("volumes-begin-ignores-upload") && begin.at_ms == 0)
-    shown.commit.revision = store.revision();
-  const Result<bool> told = begin.have.revision != 0 && had.ok()
-                                ? AppendChanges(store, begin.have.revision, shown, &bytes)
-                                : false;
-  if (!told.ok()) return FailBegin(told.status());
-  reply.drop_all = !*told;
-  if (reply.drop_all) Encode(reply, &bytes);
+  bytes += *changes;
   frontend::AuditStep(call_.ref(), "Begin", {}, OkStatus());
   Send(std::exchange(beginning_, std::nullopt)->job, std::move(bytes));
+}
+
+// One list serves the program's own cache and the shared one, or else the newer of them. The reply
+// says which.
+Result<std::string> SessionStream::ChangesFor(const Begin& begin, bool knows_have, Reply& reply) {
+  mvcc::Store& store = parts().store;
+  Snapshot shown = reply.snapshot;
+  if (MUTATION("volumes-begin-ignores-upload") && begin.at_ms == 0)
+    shown.commit.revision = store.revision();
+  const int64_t own = knows_have ? begin.have.revision : 0;
+  int64_t shared = begin.shared.revision <= shown.commit.revision ? begin.shared.revision : 0;
+  if (begin.shared == begin.have) {
+    shared = own;
+  } else if (shared != 0 && !FindCommit(store, head(), begin.shared).ok() &&
+             !MUTATION("volumes-shared-state-trusted")) {
+    shared = 0;
+  }
+  std::string changes;
+  int64_t tried = 0;
+  reply.drop_all = true;
+  for (const int64_t from : {std::min(own, shared), std::max(own, shared)}) {
+    if (std::exchange(tried, from) == from) continue;
+    const Result<bool> told = AppendChanges(store, from, shown, &changes);
+    if (!told.ok()) return told.status();
+    if (!*told) continue;
+    reply.drop_all = own < from;
+    reply.covers_shared = shared >= from;
+    break;
+  }
+  return changes;
 }
 
 void SessionStream::FailBegin(const Status& why) {
@@ -351,8 +386,18 @@ bool SessionStream::TakeWrite(Waiting& waiting, Attempt attempt, const Write* wr
       MUTATION("volumes-no-comparison") || (holds_ && MUTATION("volumes-lock-trusted"));
   is_new_ = false;
   if (Status s = write != nullptr ? CheckWrite(*write) : OkStatus(); !s.ok()) return Fail(job, s);
-  if (attempt.base.revision > head().commit.revision && !waiting.refreshed) return AwaitRefresh();
-  if (attempt.base != head().commit && !trusted) {
+  // The base of an early turn is in the leader's log, so its successor need not wait for it here.
+  const int64_t lead = attempt.base.revision - head().commit.revision;
+  Reply turn;
+  const bool follows = lead > 0 && write != nullptr && Decode(early_turn_, &turn) &&
+                       turn.pending.commit == attempt.base &&
+                       turn.snapshot.commit.revision >= parts().store.compacted_revision();
+  if (!follows) turn = {.snapshot = head()};
+  if (lead > 0 && !follows) {
+    if (!waiting.refreshed) return AwaitRefresh();
+    if (MayStillCome(attempt)) return AwaitBase(waiting, /*patient=*/write != nullptr);
+  }
+  if (attempt.base != head().commit && !follows && !trusted) {
     Settle(job, attempt);
     return true;
   }
@@ -366,13 +411,46 @@ bool SessionStream::TakeWrite(Waiting& waiting, Attempt attempt, const Write* wr
         patched.push_back(block.index);
     }
     if (!AwaitBlocks(waiting, patched)) return false;
-    if (Status s = CheckChecksums(*write); !s.ok()) return Fail(job, s);
+    if (Status s = CheckChecksums(*write, turn); !s.ok()) return Fail(job, s);
     if (!HasRoom(*write, waiting.message.size()))
       return Fail(job, {StatusCode::kResourceExhausted, Reason::kNoSpace, "no space"});
     parts().stats->bytes_written += waiting.message.size();
   }
   Propose(waiting, attempt, /*commits=*/write != nullptr && write->last, ends);
   return true;
+}
+
+bool SessionStream::MayStillCome(const Attempt& attempt) const {
+  const int64_t lead = attempt.base.revision - head().commit.revision;
+  return attempt.early && lead > 0 && std::cmp_less_equal(lead, kMaxPendingCommits) &&
+         !MUTATION("volumes-missing-base-is-final");
+}
+
+// The base was pending, and no leader has it now. Its writer may be about to repeat it, so the
+// successor can be neither made nor refused. If the base does not come, empty commits take its place.
+bool SessionStream::AwaitBase(Waiting& waiting, bool patient) {
+  const env::Time now = parts().executor.Now();
+  if (!waiting.lacks_base) waiting.lacks_base = now;
+  const env::Duration pause = parts().times.tick / 10;
+  if (patient && now - *waiting.lacks_base < parts().times.lock_grace) return AwaitTime(pause);
+  // Under the session's own number, the first of them would free its lock.
+  const uint64_t id = parts().executor.random().Next() | 1;
+  std::string message, command;
+  Encode(Request{id, 1, Abort{id, head().commit}}, &message);
+  EncodeRequestCommand(kRequestCommand, parts().UnixMs(), caller_.last().get(), message, &command);
+  ++awaited_;
+  parts().replica.Propose(command, parts().Deadline(),
+                          IfOpen([this, pause](const Result<std::string>& made) {
+                            if (made.status().code() == StatusCode::kAborted) {
+                              AwaitTime(pause);
+                            } else if (!made.ok()) {
+                              Fail(inbox_.front().job(), made.status());
+                              if (api_ == nullptr) return;
+                              Pop();
+                            }
+                            Resume();
+                          }));
+  return false;
 }
 
 // Deleting rows needs room for the history too. So a commit in place may go on to twice the quota,
@@ -384,16 +462,20 @@ bool SessionStream::HasRoom(const Write& write, size_t message_bytes) {
   return write.size <= head().size && bytes / 2 < static_cast<uint64_t>(parts().quota.limit());
 }
 
-Status SessionStream::CheckChecksums(const Write& write) {
+Status SessionStream::CheckChecksums(const Write& write, const Reply& turn) {
   std::array<char, kBlockBytes> bytes;
   const auto copy = [&bytes](const Block& old) { old.bytes.copy(bytes.data(), bytes.size()); };
   for (const Block& block : write.blocks) {
-    if (block.form == Block::Form::kPatch && block.index >= BlocksIn(head().size)) {
+    if (block.form == Block::Form::kPatch && block.index >= BlocksIn(turn.snapshot.size)) {
       bytes.fill(0);
     } else if (block.form == Block::Form::kPatch) {
-      if (Status s = ReadBlocks(parts().store, write.base.revision, block.index, 1, copy); !s.ok())
-        return s;
+      const int64_t revision = turn.snapshot.commit.revision;
+      if (Status s = ReadBlocks(parts().store, revision, block.index, 1, copy); !s.ok()) return s;
     }
+    const auto earlier = std::ranges::find(turn.pending_blocks, block.index, &Block::index);
+    const bool builds = block.form == Block::Form::kPatch && earlier != turn.pending_blocks.end();
+    if (builds && !ApplyChange(*earlier, bytes))
+      return {StatusCode::kUnavailable, "a pending commit does not fit this copy"};
     const bool right = block.form == Block::Form::kWhole
                            ? BlockChecksum(block.index, block.bytes) == block.checksum
                            : ApplyChange(block, bytes);
@@ -442,7 +524,9 @@ void SessionStream::Propose(const Waiting& waiting, Attempt attempt, bool commit
 void SessionStream::Settle(const Job& job, Attempt attempt) {
   const std::optional<Upload>& upload = parts().machine.upload();
   Result<Snapshot> next = head();
-  if (attempt.base == head().commit) {
+  if (MayStillCome(attempt)) {
+    next = Status(StatusCode::kUnavailable, "the commit has come before its base");
+  } else if (attempt.base == head().commit) {
     // An upload always ends with a new head.
     const bool barred = upload && (upload->id != attempt.id || upload->undoing);
     next = barred ? Conflict() : Status(StatusCode::kUnavailable, "the commit was not taken");
@@ -451,6 +535,8 @@ void SessionStream::Settle(const Job& job, Attempt attempt) {
                ? Conflict()
                : CommitAfter(parts().store, head(), attempt.base);
     if (next.ok() && next->commit.id != attempt.id) next = Conflict();
+    if (attempt.early && next.status().reason() == Reason::kKeyNotFound)
+      next = Status(StatusCode::kAborted, Reason::kFenced, "the commit before this one was lost");
   }
   if (next.ok() || OutcomeOf(next.status()) != Outcome::kUnavailable) Release(job.ticket);
   if (next.ok()) return Answer(job, *next);

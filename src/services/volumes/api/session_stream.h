@@ -49,6 +49,7 @@ class SessionStream final : public http::StreamHandler {
     env::Time came = {};
     bool refreshed = false;  // this copy has all that was acknowledged before it came
     bool fetched = false;    // its blocks were read on another thread
+    std::optional<env::Time> lacks_base = {};  // since then
 
     Job job() const { return {{request.session, request.tag}, came}; }
   };
@@ -56,12 +57,13 @@ class SessionStream final : public http::StreamHandler {
     Job job;
     Begin begin;
     bool queued = false;
-    std::optional<LogIndex> grant = {};
+    std::optional<LockGrant> grant = {};
   };
   // The commit that a Write or an Abort is about.
   struct Attempt {
     uint64_t id;
     Commit base;
+    bool early;
   };
 
   const VolumeParts& parts() const { return api_->parts(); }
@@ -84,11 +86,16 @@ class SessionStream final : public http::StreamHandler {
   void AskForLock(LockAsk ask);
   void OnLockAnswer(const Result<std::string>& answer);
   void AnswerBegin(uint64_t age_ms);
+  Result<std::string> ChangesFor(const Begin& begin, bool knows_have, Reply& reply);
   void FailBegin(const Status& why);
   bool TakeRead(Waiting& waiting, const Read& read);
   bool TakeWrite(Waiting& waiting, Attempt attempt, const Write* write);
+  // Whether the base is not applied here, but may be later.
+  bool MayStillCome(const Attempt& attempt) const;
+  bool AwaitBase(Waiting& waiting, bool patient);
   bool HasRoom(const Write& write, size_t message_bytes);
-  Status CheckChecksums(const Write& write);
+  // `turn` has the state that the write builds on.
+  Status CheckChecksums(const Write& write, const Reply& turn);
   void Propose(const Waiting& waiting, Attempt attempt, bool commits, bool ends);
   void Settle(const Job& job, Attempt attempt);
   void TakeAlive(Ticket ticket);
@@ -119,6 +126,7 @@ class SessionStream final : public http::StreamHandler {
   uint32_t awaited_ = 0;  // events, before the inbox goes on
   bool running_ = false;
   std::optional<Beginning> beginning_;
+  std::string early_turn_;  // LockGrant::pending, if the last Begin has got that
   std::vector<Job> proposed_;
   std::optional<Ticket> lock_;  // under which the leader may know the session
   bool holds_ = false;          // it was granted, and no commit is on its way

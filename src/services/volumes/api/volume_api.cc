@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "src/base/fields.h"
@@ -24,6 +25,7 @@ void VolumeApi::ForEachStream(Visit visit) {
 VolumeApi::VolumeApi(VolumeParts parts) : parts_(std::move(parts)), duties_(parts_) {
   parts_.machine.SetObserver(
       [this](const std::optional<Machine::Progress>& progress) { OnApplied(progress); });
+  parts_.machine.SetAppendObserver(std::bind_front(&Duties::OnAppended, &duties_));
   // So a copy that loses its leader still knows its age, also if nobody has read from it.
   const auto refresh = [this] {
     Refresh(background::LogFailure("learn a replica's age", parts_.name));
@@ -35,6 +37,7 @@ VolumeApi::VolumeApi(VolumeParts parts) : parts_(std::move(parts)), duties_(part
 VolumeApi::~VolumeApi() {
   ForEachStream([](SessionStream& stream) { stream.Leave(); });
   parts_.machine.SetObserver(nullptr);
+  parts_.machine.SetAppendObserver(nullptr);
 }
 
 std::unique_ptr<http::StreamHandler> VolumeApi::Open(const etcd::Callers& callers,

@@ -40,7 +40,7 @@ std::optional<Ticket> WriterQueue::Holder(env::Time now) const {
   return holder_->ticket;
 }
 
-void WriterQueue::Acquire(Ticket ticket, bool blocking, env::Time now, Answer answer) {
+void WriterQueue::Acquire(Ticket ticket, bool blocking, bool early, env::Time now, Answer answer) {
   if (IsOutdated(ticket)) return answer(Place::kOutdated);
   if (Holds(ticket)) {
     holder_.reset();
@@ -51,10 +51,17 @@ void WriterQueue::Acquire(Ticket ticket, bool blocking, env::Time now, Answer an
   auto waiter = std::ranges::find_if(waiters_, is_it);
   if (waiter == waiters_.end()) waiter = waiters_.insert(waiter, {ticket, now});
   if (!InDoubt(now)) Tell(waiter->answer, Place::kWaits);
-  *waiter = {ticket, now, std::move(answer)};
+  *waiter = {ticket, now, std::move(answer), early};
   PassOn(now);
   if (!blocking && !Holds(ticket) && !InDoubt(now))
     Tell(std::ranges::find_if(waiters_, is_it)->answer, Place::kWaits);
+}
+
+void WriterQueue::TellToWait(Ticket ticket, env::Time now) {
+  const auto waiter = std::ranges::find_if(waiters_, [ticket](const Writer& w) {
+    return w.ticket.session == ticket.session && w.ticket.tag == ticket.tag;
+  });
+  if (waiter != waiters_.end() && !InDoubt(now)) Tell(waiter->answer, Place::kWaits);
 }
 
 void WriterQueue::Hear(Ticket ticket, env::Time now) {
@@ -85,6 +92,11 @@ void WriterQueue::EndDoubt(env::Time now) {
   PassOn(now);
 }
 
+void WriterQueue::EndAllDoubt(env::Time now) {
+  doubt_all_until_ = {};
+  EndDoubt(now);
+}
+
 void WriterQueue::Release(Ticket ticket, env::Time now) {
   NoteRelease(ticket);
   const auto ends = [ticket](const Writer& writer) {
@@ -101,8 +113,8 @@ void WriterQueue::Release(Ticket ticket, env::Time now) {
   PassOn(now);
 }
 
-void WriterQueue::SetBlocked(bool blocked, env::Time now) {
-  blocked_ = blocked;
+void WriterQueue::SetGate(Gate gate, env::Time now) {
+  gate_ = gate;
   PassOn(now);
 }
 
@@ -117,11 +129,12 @@ void WriterQueue::Tick(env::Time now) {
 void WriterQueue::Clear() {
   holder_.reset();
   waiters_.clear();
-  doubt_until_ = {};
+  doubt_until_ = doubt_all_until_ = {};
 }
 
 void WriterQueue::PassOn(env::Time now) {
-  if (blocked_ || waiters_.empty() || InDoubt(now) || Holder(now)) return;
+  if (gate_ == Gate::kClosed || waiters_.empty() || InDoubt(now) || Holder(now)) return;
+  if (gate_ == Gate::kOnlyEarly && !waiters_.front().early) return;
   holder_ = std::move(waiters_.front());
   waiters_.pop_front();
   holder_->heard = now;

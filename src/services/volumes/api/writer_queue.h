@@ -23,6 +23,8 @@ namespace cairn::volumes {
 class WriterQueue {
  public:
   enum class Place : uint8_t { kHolds, kWaits, kOutdated };
+  // Which writers may be granted the lock. They still get it in the order of their arrival.
+  enum class Gate : uint8_t { kOpen, kOnlyEarly, kClosed };
   // May run within any call here, and must not make one.
   using Answer = absl::AnyInvocable<void(Place)>;
 
@@ -31,7 +33,9 @@ class WriterQueue {
 
   // If the session must wait and is `blocking`, the answer waits for the lock, but only until the next
   // Tick. A session that does not ask again soon loses its place.
-  void Acquire(Ticket ticket, bool blocking, env::Time now, Answer answer);
+  void Acquire(Ticket ticket, bool blocking, bool early, env::Time now, Answer answer);
+  // Answers a `blocking` request before the next Tick, if it still waits.
+  void TellToWait(Ticket ticket, env::Time now);
   // The session believes that it holds the lock, and does so from now on if nobody else does.
   void Hear(Ticket ticket, env::Time now);
   void Release(Ticket ticket, env::Time now);
@@ -39,17 +43,20 @@ class WriterQueue {
   void Close(Ticket ticket, env::Duration grace, env::Time now);
   // The holder is unknown. The doubt lasts until then, or until a session claims the lock.
   void Doubt(env::Time until) { doubt_until_ = until; }
-  // Ends a doubt, because no holder is left that could commit.
+  // Several sessions may have had their turns, so neither a claim nor a commit ends this doubt.
+  void DoubtAll(env::Time until) { doubt_all_until_ = until; }
+  // Ends a doubt about one holder, because it cannot commit any more.
   void EndDoubt(env::Time now);
-  // While it is blocked, nobody is granted the lock.
-  void SetBlocked(bool blocked, env::Time now);
+  // Ends any doubt, because every session is accounted for.
+  void EndAllDoubt(env::Time now);
+  void SetGate(Gate gate, env::Time now);
   // Call this regularly while somebody waits.
   void Tick(env::Time now);
   // Drops the holder, the waiting writers and their answers.
   void Clear();
 
   bool waiting() const { return !waiters_.empty(); }
-  bool InDoubt(env::Time now) const { return now < doubt_until_; }
+  bool InDoubt(env::Time now) const { return now < doubt_until_ || now < doubt_all_until_; }
   // Nothing if there is none, or if it is silent.
   std::optional<Ticket> Holder(env::Time now) const;
 
@@ -58,6 +65,7 @@ class WriterQueue {
     Ticket ticket;
     env::Time heard;
     Answer answer = nullptr;
+    bool early = false;
   };
 
   void NoteRelease(Ticket ticket);
@@ -70,8 +78,8 @@ class WriterQueue {
   std::optional<Writer> holder_;
   std::deque<Writer> waiters_;
   std::deque<Ticket> released_;  // the last few
-  bool blocked_ = false;
-  env::Time doubt_until_;
+  Gate gate_ = Gate::kOpen;
+  env::Time doubt_until_, doubt_all_until_;
 };
 
 }  // namespace cairn::volumes

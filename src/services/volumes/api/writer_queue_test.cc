@@ -12,7 +12,7 @@ class WriterQueueTest : public testing::Test {
  protected:
   // Sessions are letters.
   void Acquire(char session, uint64_t tag, bool blocking = true) {
-    queue_.Acquire({static_cast<uint64_t>(session), tag}, blocking, now_,
+    queue_.Acquire({static_cast<uint64_t>(session), tag}, blocking, early_, now_,
                    [this, session](WriterQueue::Place place) {
                      told_ += {session, "+?-"[static_cast<size_t>(place)]};
                    });
@@ -24,6 +24,7 @@ class WriterQueueTest : public testing::Test {
   WriterQueue queue_{env::seconds(10)};
   env::Time now_;
   std::string told_;
+  bool early_ = false;
 };
 
 TEST_F(WriterQueueTest, GrantsInOrderAndKeepsPlaces) {
@@ -66,10 +67,10 @@ TEST_F(WriterQueueTest, DropsSilentWriters) {
 TEST_F(WriterQueueTest, TakesAHolderBackAndWaitsForAnUpload) {
   queue_.Hear({'a', 1}, now_);
   Acquire('b', 1);
-  queue_.SetBlocked(true, now_);
+  queue_.SetGate(WriterQueue::Gate::kClosed, now_);
   queue_.Release({'a', 2}, now_);
   EXPECT_EQ(Told(), "");
-  queue_.SetBlocked(false, now_);
+  queue_.SetGate(WriterQueue::Gate::kOpen, now_);
   EXPECT_EQ(Told(), "b+");
 }
 
@@ -87,6 +88,39 @@ TEST_F(WriterQueueTest, TellsNothingUntilTheHolderHasReportedOrItsGraceIsOver) {
   Acquire('b', 1);
   TickAfter(3);
   EXPECT_EQ(Told(), "b+");
+}
+
+TEST_F(WriterQueueTest, NoEarlyWriterOvertakesOneThatNeedsDurableCommits) {
+  queue_.SetGate(WriterQueue::Gate::kOnlyEarly, now_);
+  for (const char session : {'a', 'b', 'c'}) {
+    early_ = session != 'b';
+    Acquire(session, 1);
+  }
+  queue_.Release({'a', 2}, now_);
+  EXPECT_EQ(Told(), "a+");
+  queue_.SetGate(WriterQueue::Gate::kOpen, now_);
+  EXPECT_EQ(Told(), "b+");
+}
+
+TEST_F(WriterQueueTest, TellsOneWriterToWait) {
+  for (const char session : {'a', 'b', 'c'}) Acquire(session, 2);
+  queue_.TellToWait({'a', 2}, now_);
+  queue_.TellToWait({'b', 1}, now_);
+  queue_.TellToWait({'c', 2}, now_);
+  EXPECT_EQ(Told(), "a+c?");
+}
+
+TEST_F(WriterQueueTest, OneWritersCommitDoesNotEndADoubtAboutAll) {
+  queue_.DoubtAll(now_ + env::seconds(3));
+  Acquire('c', 1);
+  queue_.Hear({'a', 1}, now_);
+  queue_.Release({'a', 2}, now_);
+  queue_.EndDoubt(now_);
+  queue_.Hear({'b', 1}, now_);
+  queue_.EndAllDoubt(now_);
+  EXPECT_EQ(Told(), "");
+  queue_.Release({'b', 2}, now_);
+  EXPECT_EQ(Told(), "c+");
 }
 
 TEST_F(WriterQueueTest, AHolderMayComeBackOnAnotherStream) {

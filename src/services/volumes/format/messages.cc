@@ -27,14 +27,36 @@ enum MessageField : uint8_t {
   kBlockField = 15,
   kDropAllField = 16,
   kTextField = 17,
+  kEarlyField = 18,
+  kCoversField = 19,
+  kOtherRevisionField = 20,  // of Begin::shared, or of Reply::pending
+  kOtherCommitField = 21,
+  kPendingSizeField = 22,
+  kPendingBlockField = 23,
 };
 
 // The numbers of a message, by field.
-using FieldValues = std::array<uint64_t, kTextField>;
+using FieldValues = std::array<uint64_t, kPendingBlockField>;
 
 void PutCommit(ProtoWriter& w, const Commit& commit) {
   w.Int64(kRevisionField, commit.revision);
   w.Varint(kCommitField, commit.id);
+}
+
+void PutOtherCommit(ProtoWriter& w, const Commit& commit) {
+  w.Int64(kOtherRevisionField, commit.revision);
+  w.Varint(kOtherCommitField, commit.id);
+}
+
+void PutBlock(MessageField field, const Block& block, std::string* message) {
+  const bool dropped = block.form == Block::Form::kDrop;
+  const size_t head = ProtoWriter::VarintSize(block.index) + 1 + (dropped ? 0 : sizeof(uint64_t));
+  ProtoWriter(message).Prefix(field, head + block.bytes.size());
+  WireWriter w(message);
+  w.Varint(block.index);
+  w.U8(static_cast<uint8_t>(block.form));
+  if (!dropped) w.U64(block.checksum);
+  w.Bytes(block.bytes);
 }
 
 struct RequestWriter {
@@ -45,6 +67,8 @@ struct RequestWriter {
     w.Varint(kLockField, static_cast<uint64_t>(begin.lock));
     w.Varint(kAgeField, begin.max_stale_ms);
     w.Varint(kTimeField, begin.at_ms);
+    w.Bool(kEarlyField, begin.early);
+    PutOtherCommit(w, begin.shared);
   }
   void operator()(const Read& read) {
     PutCommit(w, read.snapshot);
@@ -57,10 +81,12 @@ struct RequestWriter {
     w.Varint(kPartField, write.part);
     w.Bool(kLastField, write.last);
     w.Varint(kSizeField, write.size);
+    w.Bool(kEarlyField, write.early);
   }
   void operator()(const Abort& abort) {
     PutCommit(w, abort.base);
     w.Varint(kNewIdField, abort.id);
+    w.Bool(kEarlyField, abort.early);
   }
   void operator()(const End&) {}
   void operator()(const Alive&) {}
@@ -85,15 +111,19 @@ bool ReadBlock(std::string_view field, std::vector<Block>* blocks) {
   return false;
 }
 
+// Requests are in the log, so no field that 0.5.0 skips may make one malformed. `reply` is null for them.
 bool ReadFields(std::string_view message, FieldValues* values, std::vector<Block>* blocks,
-                std::string_view* text) {
+                Reply* reply) {
   ProtoReader reader(message);
   while (reader.Next()) {
     const uint32_t field = reader.key() >> 3;
     if (reader.key() == ProtoKey(kBlockField, ProtoType::kBytes)) {
       if (!ReadBlock(reader.bytes(), blocks)) return false;
-    } else if (reader.key() == ProtoKey(kTextField, ProtoType::kBytes)) {
-      *text = reader.bytes();
+    } else if (reply != nullptr && reader.key() == ProtoKey(kTextField, ProtoType::kBytes)) {
+      reply->text = reader.bytes();
+    } else if (reply != nullptr &&
+               reader.key() == ProtoKey(kPendingBlockField, ProtoType::kBytes)) {
+      if (!ReadBlock(reader.bytes(), &reply->pending_blocks)) return false;
     } else if (field < values->size() && reader.key() == ProtoKey(field, ProtoType::kVarint)) {
       (*values)[field] = reader.varint();
     }
@@ -107,17 +137,14 @@ Commit CommitOf(const FieldValues& v) {
   return {static_cast<int64_t>(v[kRevisionField]), v[kCommitField]};
 }
 
+Commit OtherCommitOf(const FieldValues& v) {
+  return {static_cast<int64_t>(v[kOtherRevisionField] & INT64_MAX), v[kOtherCommitField]};
+}
+
 }  // namespace
 
 void AppendBlock(const Block& block, std::string* message) {
-  const bool dropped = block.form == Block::Form::kDrop;
-  const size_t head = ProtoWriter::VarintSize(block.index) + 1 + (dropped ? 0 : sizeof(uint64_t));
-  ProtoWriter(message).Prefix(kBlockField, head + block.bytes.size());
-  WireWriter w(message);
-  w.Varint(block.index);
-  w.U8(static_cast<uint8_t>(block.form));
-  if (!dropped) w.U64(block.checksum);
-  w.Bytes(block.bytes);
+  PutBlock(kBlockField, block, message);
 }
 
 void Encode(const Request& request, std::string* to) {
@@ -143,31 +170,37 @@ void Encode(const Reply& reply, std::string* to) {
   w.Varint(kAgeField, reply.age_ms);
   w.Bool(kDropAllField, reply.drop_all);
   w.Bytes(kTextField, reply.text);
+  w.Bool(kCoversField, reply.covers_shared);
+  PutOtherCommit(w, reply.pending.commit);
+  w.Varint(kPendingSizeField, reply.pending.size);
+  for (const Block& block : reply.pending_blocks) PutBlock(kPendingBlockField, block, to);
   for (const Block& block : reply.blocks) AppendBlock(block, to);
 }
 
 bool Decode(std::string_view message, Request* request) {
   FieldValues v{};
   std::vector<Block> blocks;
-  std::string_view text;
-  if (!ReadFields(message, &v, &blocks, &text)) return false;
+  if (!ReadFields(message, &v, &blocks, nullptr)) return false;
+  const bool early = v[kEarlyField] != 0;
   const auto narrow = [&v](MessageField field) { return static_cast<uint32_t>(v[field]); };
   request->session = v[kSessionField];
   request->tag = v[kTagField];
   switch (v[kKindField]) {
     case 0:
-      request->what =
-          Begin{CommitOf(v), static_cast<Begin::Lock>(v[kLockField]), v[kAgeField], v[kTimeField]};
+      request->what = Begin{CommitOf(v),  static_cast<Begin::Lock>(v[kLockField]),
+                            v[kAgeField], v[kTimeField],
+                            early,        OtherCommitOf(v)};
       return v[kLockField] <= static_cast<uint64_t>(Begin::Lock::kIfUnchanged);
     case 1:
       request->what = Read{CommitOf(v), narrow(kFirstField), narrow(kCountField)};
       return true;
     case 2:
-      request->what = Write{v[kNewIdField],     CommitOf(v),   narrow(kPartField),
-                            v[kLastField] != 0, v[kSizeField], std::move(blocks)};
+      request->what = Write{
+          v[kNewIdField],    CommitOf(v), narrow(kPartField), v[kLastField] != 0, v[kSizeField],
+          std::move(blocks), early};
       return true;
     case 3:
-      request->what = Abort{v[kNewIdField], CommitOf(v)};
+      request->what = Abort{v[kNewIdField], CommitOf(v), early};
       return true;
     case 4:
       request->what = End{};
@@ -183,14 +216,18 @@ bool Decode(std::string_view message, Request* request) {
 bool Decode(std::string_view message, Reply* reply) {
   FieldValues v{};
   reply->blocks.clear();
+  reply->pending_blocks.clear();
   reply->text = {};
-  if (!ReadFields(message, &v, &reply->blocks, &reply->text)) return false;
+  if (!ReadFields(message, &v, &reply->blocks, reply)) return false;
   reply->tag = v[kTagField];
   reply->outcome = static_cast<Outcome>(v[kKindField]);
   reply->snapshot = {CommitOf(v), v[kSizeField], v[kTimeField]};
   reply->age_ms = v[kAgeField];
   reply->drop_all = v[kDropAllField] != 0;
-  return v[kKindField] <= static_cast<uint64_t>(Outcome::kInvalid);
+  reply->covers_shared = v[kCoversField] != 0;
+  reply->pending = {OtherCommitOf(v), v[kPendingSizeField]};
+  return v[kKindField] <= static_cast<uint64_t>(Outcome::kInvalid) &&
+         v[kPendingSizeField] <= kMaxVolumeBytes;
 }
 
 }  // namespace cairn::volumes

@@ -39,6 +39,8 @@ inline constexpr uint32_t kMaxReadBlocks = 256;
 // Of one Write. The bytes are the sum of Block::bytes, so that any member takes the message.
 inline constexpr size_t kMaxPartBlocks = 256;
 inline constexpr size_t kMaxPartBytes = 500 << 10;
+// An early turn builds on at most this many commits that are not durable yet.
+inline constexpr size_t kMaxPendingCommits = 8;
 
 // While a request waits and the member knows a leader, it sends kWorking or kQueued at least this
 // often.
@@ -88,6 +90,11 @@ struct Begin {
   uint64_t max_stale_ms = 0;
   // Not 0: the newest commit up to this time, even if `have` is newer. A lock is kInvalid.
   uint64_t at_ms = 0;
+  // With kYes: the lock may come before the last writers' commits are durable (Reply::pending), and
+  // the first kQueued a moment later.
+  bool early = false;
+  // The state of the cache that the program shares with others. See Reply::covers_shared.
+  Commit shared = {};
 
   friend bool operator==(const Begin&, const Begin&) = default;
 };
@@ -125,6 +132,8 @@ struct Write {
   // Whole, or patches for the blocks at `base`. Their numbers rise, also from part to part, and lie
   // within `size`.
   std::vector<Block> blocks = {};
+  // `base` is a Reply::pending. If that is lost, the reply is kConflict, once it can never be applied.
+  bool early = false;
 
   friend bool operator==(const Write&, const Write&) = default;
 };
@@ -134,6 +143,7 @@ struct Write {
 struct Abort {
   uint64_t id = 0;
   Commit base = {};
+  bool early = false;  // as in the Write
 
   friend bool operator==(const Abort&, const Abort&) = default;
 };
@@ -185,6 +195,13 @@ struct Reply {
   uint64_t age_ms = 0;
   bool drop_all = false;
   std::vector<Block> blocks = {};  // by number
+  // Begin::shared is in the snapshot's past, and `blocks` has all changes since then, also with
+  // `drop_all`. Their patches fit the blocks of that state too.
+  bool covers_shared = false;
+  // For an early turn: the last commit that is proposed on top of the snapshot, without its time, and
+  // all changes up to it. It may still be lost. The revision is 0 if there is none.
+  Snapshot pending = {};
+  std::vector<Block> pending_blocks = {};
 
   friend bool operator==(const Reply&, const Reply&) = default;
 };

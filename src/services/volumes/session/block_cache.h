@@ -19,6 +19,7 @@ class BlockCache {
 
   // Null if it is not there.
   Bytes* Find(uint64_t block);
+  bool Has(uint64_t block) const { return places_.contains(block); }
   // The bytes of a block that was not there are undefined. May drop another one.
   Bytes& FindOrAdd(uint64_t block);
   void Drop(uint64_t block);

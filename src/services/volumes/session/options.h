@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +12,8 @@
 #include "src/env/time.h"
 
 namespace cairn::volumes {
+
+class SharedMemory;
 
 struct SessionOptions {
   std::string volume;  // the store's name; empty: the store that the port leads to
@@ -24,6 +27,7 @@ struct SessionOptions {
   env::Duration silence = env::milliseconds(1500);  // after this, a member is left for the next
   env::Duration sign_of_life = env::seconds(1);     // of the lock's holder
   size_t cache_blocks = 8192;
+  std::shared_ptr<SharedMemory> shared;  // may be null; not with `at`
   size_t read_ahead_blocks = 256;
   size_t part_bytes = 500 << 10;  // a part has at least one block
 };
@@ -34,6 +38,8 @@ struct SessionStats {
   uint64_t blocks_sent = 0;
   uint64_t bytes_sent = 0;  // of messages, with repetitions
   uint64_t bytes_received = 0;
+  uint64_t shared_blocks = 0;  // taken from the shared cache
+  uint64_t early_turns = 0;
   uint64_t wrong_patches = 0;  // their checksums have failed, and their blocks were dropped
 };
 

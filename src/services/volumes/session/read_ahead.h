@@ -1,11 +1,12 @@
 // ReadAhead: chooses what to ask for when a block is missing. Misses that follow each other get
 // ranges of doubling length. It follows a few runs at once, because a scan also visits inner pages
-// and indexes.
+// and indexes. Scattered misses that pile up in one region get all of that region.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <unordered_map>
 
 namespace cairn::volumes {
 
@@ -44,12 +45,27 @@ class ReadAhead {
     return {};
   }
 
+  // For a miss that belongs to no run: the block alone, or its region. A file of `blocks` that does
+  // not fit a cache of `capacity` would lose most of a region unread, so it needs more misses.
+  BlockRange Around(uint64_t block, uint64_t blocks, uint64_t capacity) {
+    if (++scattered_ <= kLoneMisses) return {block, 1};
+    if (regions_.size() > capacity / longest_ + 1) regions_.clear();
+    const uint64_t region = block / longest_;
+    if (++regions_[region] < (blocks <= capacity ? 2 : 8)) return {block, 1};
+    regions_.erase(region);
+    return {region * longest_, longest_};
+  }
+
  private:
+  // A program that asks little must not pay for whole regions.
+  static constexpr uint64_t kLoneMisses = 16;
   static constexpr uint64_t kLongestGap = 8;
   static constexpr uint64_t kRangesAhead = 2;
 
   const uint64_t longest_;
   std::array<BlockRange, 4> runs_;  // the last range of each; the run used last comes first
+  uint64_t scattered_ = 0;
+  std::unordered_map<uint64_t, int> regions_;  // their recent misses
 };
 
 }  // namespace cairn::volumes

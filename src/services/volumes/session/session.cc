@@ -40,6 +40,10 @@ uint64_t Millis(env::Duration duration) {
   return static_cast<uint64_t>(duration / env::milliseconds(1));
 }
 
+Status ArrivedDamaged(uint64_t block) {
+  return {StatusCode::kDataLoss, "block " + std::to_string(block) + " has arrived damaged"};
+}
+
 Status OnlyReads() {
   return {StatusCode::kPermissionDenied, "the past of a volume can only be read"};
 }
@@ -51,6 +55,7 @@ Session::Session(const env::Env& env, SessionOptions options)
       options_(std::move(options)),
       channel_(env, options_, stats_, *this),
       cache_(options_.cache_blocks),
+      shared_(options_.shared),
       // Reading ahead must not push the awaited block out of the cache.
       read_ahead_(std::min<uint64_t>(
           {options_.read_ahead_blocks, options_.cache_blocks / 8, kMaxReadBlocks})) {}
@@ -90,6 +95,9 @@ void Session::OnFailure(const Status& why) {
 void Session::Forget() {
   channel_.AbandonAll();
   cache_.DropFrom(0);
+  shared_.Forget();
+  copied_.reset();
+  pending_.reset();
   snapshot_ = {};
   fresh_until_ = {};
 }
@@ -104,7 +112,9 @@ bool Session::fresh() const {
 
 void Session::Begin(Done done) { StartBegin(LockRequest::kNo, std::move(done)); }
 
-void Session::BeginWriting(env::Task queued, Done done) {
+void Session::BeginWriting(env::Task queued, Done done, bool early) {
+  pending_.reset();
+  early_ = early;
   queued_ = std::move(queued);
   StartBegin(LockRequest::kYes, std::move(done));
 }
@@ -133,11 +143,14 @@ void Session::OnSettled(const Reply& reply) {
 
 void Session::AskForSnapshot() {
   if (options_.max_stale > env::Duration(0)) began_ = executor_.BootTime();
+  asked_newest_ = needs_newest_ || options_.max_stale == env::Duration(0);
   channel_.Ask(volumes::Begin{
       .have = snapshot_.commit,
       .lock = lock_request_,
       .max_stale_ms = needs_newest_ ? 0 : Millis(options_.max_stale),
-      .at_ms = options_.at ? std::max<uint64_t>(Millis(env::Duration(*options_.at)), 1) : 0});
+      .at_ms = options_.at ? std::max<uint64_t>(Millis(env::Duration(*options_.at)), 1) : 0,
+      .early = early_ && lock_request_ == LockRequest::kYes,
+      .shared = shared_.Offer()});
 }
 
 void Session::OnQueued() {
@@ -165,11 +178,27 @@ void Session::OnSnapshot(const Reply& reply) {
     return Finish({StatusCode::kInternal, "the member has sent a wrong snapshot"});
   }
   if (moves) channel_.AbandonAll();  // what is read ahead
+  TakeChanges(reply);
+  const uint64_t age_ms = std::min(reply.age_ms, Millis(options_.max_stale) + 1);
+  MoveTo(reply.snapshot, env::milliseconds(age_ms), {reply.drop_all ? commit : snapshot_.commit});
+  if (reply.pending.commit.revision > commit.revision) {
+    ++stats_.early_turns;
+    pending_ = Pending{reply.pending};
+    for (const Block& change : reply.pending_blocks)
+      pending_->changes[change.index] = {change.form, change.checksum, std::string(change.bytes)};
+  }
+  Finish(OkStatus());
+}
+
+void Session::TakeChanges(const Reply& reply) {
   if (reply.drop_all) cache_.DropFrom(0);
+  shared_.OnReply(reply);
   for (const Block& change : reply.blocks) {
-    BlockCache::Bytes* const bytes = change.form == Block::Form::kWhole
-                                         ? &cache_.FindOrAdd(change.index)
-                                         : cache_.Find(change.index);
+    BlockCache::Bytes* bytes = change.form == Block::Form::kWhole ? &cache_.FindOrAdd(change.index)
+                                                                  : cache_.Find(change.index);
+    if (bytes == nullptr && change.form == Block::Form::kPatch && shared_.Get(change.index, copy_))
+      bytes = &(cache_.FindOrAdd(change.index) = copy_);
+    shared_.NoteChange(change.index);
     if (bytes == nullptr) continue;
     if (change.form != Block::Form::kDrop) {
       if (ApplyChange(change, *bytes)) continue;
@@ -177,21 +206,27 @@ void Session::OnSnapshot(const Reply& reply) {
     }
     cache_.Drop(change.index);
   }
-  const uint64_t age_ms = std::min(reply.age_ms, Millis(options_.max_stale) + 1);
-  MoveTo(reply.snapshot, env::milliseconds(age_ms));
-  Finish(OkStatus());
 }
 
-void Session::MoveTo(const Snapshot& snapshot, env::Duration age) {
+void Session::MoveTo(const Snapshot& snapshot, env::Duration age,
+                     std::initializer_list<volumes::Commit> bases) {
   if (snapshot.size < snapshot_.size && !MUTATION("volumes-cut-stays-cached")) {
     cache_.DropFrom(BlocksIn(snapshot.size));
   }
   snapshot_ = snapshot;
+  copied_.reset();
+  shared_.MoveTo(snapshot, bases, asked_newest_);
+  // A load that is larger than the session's own cache says little about what will be read.
+  shared_.Publish(options_.cache_blocks, [this](uint64_t block) {
+    const BlockCache::Bytes* const bytes = cache_.Find(block);
+    return bytes != nullptr ? bytes->data() : nullptr;
+  });
   fresh_until_ = began_ - age + options_.max_stale;
   needs_newest_ = false;
 }
 
 void Session::End() {
+  pending_.reset();
   const bool queues = doing_ == Doing::kBegin && lock_request_ == LockRequest::kYes;
   if (queues) {
     channel_.AbandonAll();
@@ -205,17 +240,56 @@ void Session::End() {
 // ---- Reading ----
 
 const char* Session::Cached(uint64_t block) {
-  if (block >= BlocksIn(size())) return kZeroBlock.data();
-  const BlockCache::Bytes* const bytes = cache_.Find(block);
-  return bytes != nullptr ? bytes->data() : nullptr;
+  if (!pending_ || !pending_->changes.contains(block)) return Durable(block);
+  PendingChange& change = pending_->changes.at(block);
+  if (change.form == Block::Form::kWhole) return change.bytes.data();
+  const char* const before = Durable(block);
+  if (before == nullptr) return nullptr;
+  std::string after(before, kBlockBytes);
+  const Block patch{static_cast<uint32_t>(block), change.form, change.checksum, change.bytes};
+  if (!ApplyChange(patch, BlockSpan(after.data(), kBlockBytes))) {
+    ++stats_.wrong_patches;
+    return nullptr;
+  }
+  change = {Block::Form::kWhole, change.checksum, std::move(after)};
+  return change.bytes.data();
+}
+
+const char* Session::Durable(uint64_t block) {
+  if (block >= BlocksIn(snapshot_.size)) return kZeroBlock.data();
+  if (const BlockCache::Bytes* const bytes = cache_.Find(block)) return bytes->data();
+  // Another program may overwrite the slot between two calls, so the copy serves both.
+  if (copied_ == block) return copy_.data();
+  copied_.reset();
+  if (!shared_.Get(block, copy_)) return nullptr;
+  ++stats_.shared_blocks;
+  copied_ = block;
+  return copy_.data();
 }
 
 void Session::Read(uint64_t block, Done done) {
   Start(Doing::kRead, std::move(done));
   if (Cached(block) != nullptr) return FinishLater(OkStatus());
+  if (block >= BlocksIn(snapshot_.size)) return FinishLater(ArrivedDamaged(block));
   missing_ = block;
-  if (!IsAskedFor(block)) AskFor(read_ahead_.ForMiss(block));
+  if (!IsAskedFor(block)) AskFor(RangeFor(block));
   for (BlockRange next; (next = read_ahead_.Beyond(block)).count > 0;) AskFor(next);
+}
+
+bool Session::Lacks(uint64_t block) const {
+  return block < BlocksIn(snapshot_.size) &&
+         (block == missing_ || (!cache_.Has(block) && !shared_.SeemsToHave(block)));
+}
+
+BlockRange Session::RangeFor(uint64_t block) {
+  if (const BlockRange run = read_ahead_.ForMiss(block); run.count > 1) return run;
+  const uint64_t blocks = BlocksIn(snapshot_.size);
+  const BlockRange region = read_ahead_.Around(
+      block, blocks, blocks <= shared_.capacity() ? blocks : options_.cache_blocks);
+  uint64_t lacking = 0;
+  for (uint64_t i = 0; i < region.count; ++i) lacking += Lacks(region.first + i) ? 1 : 0;
+  // A few blocks that others have rewritten are no reason to fetch their neighbours again.
+  return lacking * 8 >= region.count ? region : BlockRange{block, 1};
 }
 
 bool Session::IsAskedFor(uint64_t block) const {
@@ -226,24 +300,28 @@ bool Session::IsAskedFor(uint64_t block) const {
 }
 
 void Session::AskFor(BlockRange range) {
-  if (range.first >= BlocksIn(size())) return;
-  const uint64_t count = std::min(range.count, BlocksIn(size()) - range.first);
+  while (range.count > 0 && !Lacks(range.first)) range = {range.first + 1, range.count - 1};
+  while (range.count > 0 && !Lacks(range.first + range.count - 1)) --range.count;
+  if (range.count == 0) return;
   channel_.Ask(volumes::Read{snapshot_.commit, static_cast<uint32_t>(range.first),
-                             static_cast<uint32_t>(count)});
+                             static_cast<uint32_t>(range.count)});
 }
 
 void Session::OnBlocks(const volumes::Read& read, const Reply& reply) {
   const BlockRange range{read.first, read.count};
   Status status = StatusOfReply(reply);
   if (reply.outcome == Outcome::kGone || reply.outcome == Outcome::kForeign) needs_newest_ = true;
+  // In a larger file, a scan would push all other blocks out of their shared slots, and then its own.
+  const bool fits = BlocksIn(snapshot_.size) <= shared_.capacity();
   for (const Block& block : reply.blocks) {
     if (!status.ok() || block.form != Block::Form::kWhole || !range.Has(block.index)) break;
-    if (!ApplyChange(block, cache_.FindOrAdd(block.index))) cache_.Drop(block.index);
+    if (BlockChecksum(block.index, block.bytes) != block.checksum) continue;
+    const bool awaited = block.index == missing_;
+    const bool shared = (fits || awaited) && shared_.Put(block.index, block.bytes.data());
+    if (!shared || awaited) block.bytes.copy(cache_.FindOrAdd(block.index).data(), kBlockBytes);
   }
   if (doing_ != Doing::kRead || !range.Has(missing_)) return;
-  if (status.ok() && Cached(missing_) == nullptr) {
-    status = {StatusCode::kDataLoss, "block " + std::to_string(missing_) + " has arrived damaged"};
-  }
+  if (status.ok() && Cached(missing_) == nullptr) status = ArrivedDamaged(missing_);
   Finish(status);
 }
 
@@ -252,10 +330,11 @@ void Session::OnBlocks(const volumes::Read& read, const Reply& reply) {
 void Session::Commit(DirtyBlocks& blocks, uint64_t size, Done done) {
   Start(Doing::kCommit, std::move(done));
   write_ = {.id = next_id_ != 0 ? std::exchange(next_id_, 0) : NewRandomId(executor_),
-            .base = snapshot_.commit,
+            .base = shown().commit,
             .part = 0,
             .last = false,
-            .size = size};
+            .size = size,
+            .early = provisional()};
   if (options_.at) return FinishLater(OnlyReads());
   if (abort_ || revision() == 0) {
     return FinishLater({StatusCode::kAborted, "the transaction has no snapshot to build on"});
@@ -279,7 +358,10 @@ Status Session::SendParts() {
     Result<std::string> part = NextPart();
     if (!part.ok()) return part.status();
     write_.last = !next_dirty_ || *next_dirty_ >= BlocksIn(write_.size);
-    if (++write_.part == 1 && write_.last && part->empty() && write_.size == size()) break;
+    const bool changes =
+        ++write_.part > 1 || !write_.last || !part->empty() || write_.size != size();
+    // Only a commit of its own can tell a session that a provisional snapshot has held.
+    if (!changes && (!provisional() || MUTATION("volumes-empty-turn-not-confirmed"))) break;
     ++parts_under_way_;
     channel_.Ask(write_, *std::move(part));
   }
@@ -304,6 +386,8 @@ Result<std::string> Session::NextPart() {
     if (!change.bytes.empty()) {
       AppendBlock(change, &part);
       std::memcpy(cache_.FindOrAdd(block).data(), *after, kBlockBytes);
+      shared_.NoteChange(block);
+      if (pending_) pending_->changes.erase(block);
       ++count;
       bytes += change.bytes.size();
     }
@@ -333,7 +417,7 @@ void Session::OnWritten(const Channel::Question& question, const Reply& reply) {
     return Finish(Refused(refusal_));
   }
   channel_.AbandonAll();
-  abort_ = Abort{write_.id, write_.base};
+  abort_ = Abort{write_.id, write_.base, write_.early};
   channel_.Ask(*abort_);
 }
 
@@ -354,7 +438,19 @@ void Session::Succeed(const Snapshot& snapshot) {
   channel_.set_holds_lock(false);
   abort_.reset();
   ++stats_.commits;
-  MoveTo(snapshot, env::Duration(0));
+  if (pending_) {
+    for (const auto& [block, change] : pending_->changes) {
+      if (const char* const bytes = block < BlocksIn(snapshot.size) ? Cached(block) : nullptr) {
+        std::memcpy(cache_.FindOrAdd(block).data(), bytes, kBlockBytes);
+      } else {
+        cache_.Drop(block);
+      }
+      shared_.NoteChange(block);
+    }
+    pending_.reset();
+  }
+  asked_newest_ = false;
+  MoveTo(snapshot, env::Duration(0), {snapshot_.commit, write_.base});
   Finish(OkStatus());
 }
 
@@ -362,6 +458,7 @@ Status Session::Refused(const Status& why) {
   channel_.AbandonAll();
   channel_.SendEnd();
   abort_.reset();
+  pending_.reset();
   cache_.DropFrom(0);
   needs_newest_ = true;
   return why;
@@ -369,7 +466,7 @@ Status Session::Refused(const Status& why) {
 
 Status Session::Unknown(const Status& why) {
   Status unknown = Status::OutcomeUnknown(Refused(why));
-  abort_ = Abort{write_.id, write_.base};
+  abort_ = Abort{write_.id, write_.base, write_.early};
   return unknown;
 }
 

@@ -11,7 +11,9 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <string>
 
 #include "src/base/lifetime.h"
 #include "src/base/status.h"
@@ -20,6 +22,7 @@
 #include "src/services/volumes/session/channel.h"
 #include "src/services/volumes/session/options.h"
 #include "src/services/volumes/session/read_ahead.h"
+#include "src/services/volumes/session/shared_cache.h"
 
 namespace cairn::volumes {
 
@@ -47,18 +50,20 @@ class Session final : private Channel::Owner {
   void Begin(Done done);
   // Likewise, with the lock and the newest snapshot. While another writer has the lock, `queued`
   // runs once, and the session waits without a limit. End gives that up, and drops `done`.
-  void BeginWriting(env::Task queued, Done done);
+  //
+  // If `early`, the snapshot may have commits that are not durable yet. See `provisional`.
+  void BeginWriting(env::Task queued, Done done, bool early = false);
   // Takes the lock, keeps the snapshot, and does not queue. AlreadyExists: another writer has it.
   // Aborted: the snapshot is not the newest.
   void Lock(Done done);
-  // Gives up the lock, or the place in its queue. Does nothing without either.
+  // Gives up the lock, or the place in its queue, and what is provisional in the snapshot.
   void End();
   // The lock's holder calls this often while it works. It rarely sends anything, and then returns
   // true. While the executor runs, a holder also replaces a stream that has broken.
   bool ShowLife() { return channel_.ShowLife(); }
 
   // The bytes of a block at the snapshot, or null if they must be read. Zeros beyond the end.
-  // Valid until the next call that has a `done`.
+  // Valid until the next call for another block, or one that has a `done`.
   const char* Cached(uint64_t block);
   // After a success, Cached has the block. OutOfRange: the snapshot is lost, so begin again.
   void Read(uint64_t block, Done done);
@@ -66,7 +71,8 @@ class Session final : private Channel::Owner {
   // Writes `blocks` over the snapshot, sets the size in bytes, and gives up the lock. Blocks beyond
   // the size are ignored. `blocks` must stay unchanged until `done`. It needs no lock to succeed.
   //
-  //   ok                 applied once, and now the snapshot; nothing is sent if nothing differs
+  //   ok                 applied once, and now the snapshot; nothing is sent if nothing differs from
+  //                      a snapshot that is not provisional
   //   outcome_unknown()  may have been applied; the next Begin settles it before it looks
   //   Aborted            not applied, because another commit came first
   //   any other          not applied, and never will be
@@ -79,15 +85,19 @@ class Session final : private Channel::Owner {
   // For the child after fork: the lock and the connection are the parent's.
   void BecomeAnother() {
     channel_.ChangeIdentity();
+    pending_.reset();
     next_id_ = 0;
   }
   // Chooses the id of the next Commit now, so that the caller can record it beforehand.
   uint64_t ReserveCommitId() { return next_id_ = NewRandomId(executor_); }
 
   // The snapshot. The revision is 0 before the first Begin.
-  int64_t revision() const { return snapshot_.commit.revision; }
-  uint64_t commit_id() const { return snapshot_.commit.id; }
-  uint64_t size() const { return snapshot_.size; }
+  int64_t revision() const { return shown().commit.revision; }
+  uint64_t commit_id() const { return shown().commit.id; }
+  uint64_t size() const { return shown().size; }
+  // Whether the snapshot may still be lost. Nobody may rely on its blocks until a Commit, also an
+  // empty one, has succeeded.
+  bool provisional() const { return pending_.has_value(); }
   // Whether Begin would keep the snapshot without asking anybody.
   bool fresh() const;
   bool locked() const { return channel_.holds_lock(); }
@@ -103,6 +113,18 @@ class Session final : private Channel::Owner {
  private:
   using LockRequest = volumes::Begin::Lock;
   enum class Doing : uint8_t { kNothing, kBegin, kRead, kCommit };
+  struct PendingChange {
+    Block::Form form;  // a patch becomes a whole block when it is first read
+    uint64_t checksum;
+    std::string bytes;
+  };
+  // The commits of an early turn. They stay out of the caches until they are durable.
+  struct Pending {
+    Snapshot result;
+    std::map<uint64_t, PendingChange> changes = {};
+  };
+
+  const Snapshot& shown() const { return pending_ ? pending_->result : snapshot_; }
 
   void Start(Doing doing, Done done);
   void Finish(const Status& status);
@@ -115,8 +137,15 @@ class Session final : private Channel::Owner {
   void AskForSnapshot();
   void OnSettled(const Reply& reply);
   void OnSnapshot(const Reply& reply);
-  void MoveTo(const Snapshot& snapshot, env::Duration age);
+  void TakeChanges(const Reply& reply);
+  // All changes since each of `bases` are in the caches.
+  void MoveTo(const Snapshot& snapshot, env::Duration age,
+              std::initializer_list<volumes::Commit> bases);
 
+  // Like Cached, but without what is pending.
+  const char* Durable(uint64_t block);
+  bool Lacks(uint64_t block) const;
+  BlockRange RangeFor(uint64_t block);
   bool IsAskedFor(uint64_t block) const;
   void AskFor(BlockRange range);
   void OnBlocks(const volumes::Read& read, const Reply& reply);
@@ -134,10 +163,14 @@ class Session final : private Channel::Owner {
   const SessionOptions options_;
   SessionStats stats_;
   Channel channel_;
-  BlockCache cache_;
+  BlockCache cache_;  // of the blocks that this session has waited for, or seen change
+  SharedCache shared_;
+  BlockCache::Bytes copy_;  // of one shared block
+  std::optional<uint64_t> copied_;
   ReadAhead read_ahead_;
 
   Snapshot snapshot_;
+  std::optional<Pending> pending_;
   env::Time fresh_until_;       // on the clock BootTime
   bool needs_newest_ = false;   // the snapshot is known to be old, whatever `max_stale` allows
   std::optional<Abort> abort_;  // for a commit that may still be applied
@@ -146,6 +179,8 @@ class Session final : private Channel::Owner {
   Done done_;
   env::Time began_;  // on the clock BootTime
   LockRequest lock_request_ = LockRequest::kNo;
+  bool early_ = false;
+  bool asked_newest_ = false;
   env::Task queued_;
   uint64_t missing_ = 0;  // the block that Read waits for
 

@@ -193,10 +193,24 @@ TEST_F(Sessions, ReadsAheadOnlyInAScan) {
   EXPECT_LT(session_->stats().bytes_received, (kBlocks + 40) * kBlockBytes);
 }
 
+TEST_F(Sessions, ScatteredMissesGetWholeRegions) {
+  for (uint64_t i = 0; i < kBlocks; ++i) ASSERT_TRUE(Fetch(i * 1237 % kBlocks).ok());
+  EXPECT_LT(heard_.size(), 80u);
+  EXPECT_LT(session_->stats().bytes_received, kBlocks * kBlockBytes * 11 / 10);
+}
+
 TEST_F(Sessions, DoesNotShowADamagedBlock) {
   damage_ = 1;
   EXPECT_EQ(Fetch(7).code(), StatusCode::kDataLoss);
   EXPECT_EQ(session_->Cached(7), nullptr);
+}
+
+TEST(ReadAhead, FetchesNoRegionsThatTheCacheWouldLose) {
+  ReadAhead ahead(256);
+  uint64_t fetched = 0;
+  for (uint64_t i = 0; i < 10'000; ++i)
+    fetched += ahead.Around(i * 7919 % 100'000, 100'000, 8192).count;
+  EXPECT_LT(fetched, 11'000u);
 }
 
 TEST(BlockCache, DropsWhatWasUsedLongestAgo) {

@@ -2,7 +2,7 @@ find_path(SQLITE_INCLUDE sqlite3ext.h REQUIRED)
 set(failed_check __wrap__ZN5cairn4base11CheckFailedEPKciS2_RKNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE)
 cairn_library(volumes_sqlite
   SOURCES database.cc entry_points.cc host.cc journal.cc link_place.cc local_file.cc participant.cc password_file.cc
-    scratch.cc vfs.cc waiting_session.cc
+    scratch.cc shared_memory.cc vfs.cc waiting_session.cc
   DEPS cairn_volumes_session cairn_volumes_link cairn_env_guest cairn_tls)
 cairn_position_independent(cairn_volumes_sqlite)
 target_compile_options(cairn_volumes_sqlite PRIVATE -O2)  # our dlsym needs a tail call

@@ -24,6 +24,13 @@ constexpr size_t kCounterCopyAt = 92;
 // Other statements may turn out to write nothing, such as CREATE TABLE IF NOT EXISTS.
 constexpr std::array kWritingWords = {"begin", "insert", "update", "delete", "replace", "with"};
 
+std::string_view WritingWordOf(std::string_view sql) {
+  const auto text = absl::StripLeadingAsciiWhitespace({sql.data(), sql.size()});
+  const auto* const word = std::ranges::find_if(
+      kWritingWords, [text](const char* each) { return absl::StartsWithIgnoreCase(text, each); });
+  return word != kWritingWords.end() ? *word : "";
+}
+
 thread_local Database* queueing = nullptr;  // while its busy handler runs
 
 uint32_t BigEndianAt(const char* bytes, size_t count) {
@@ -70,6 +77,7 @@ void Database::Close() {
 int Database::Lock(int level) {
   DropInherited();
   if (!broken_.ok()) return Fail(broken_, SQLITE_IOERR_LOCK);
+  if (!unconfirmed_.ok()) return Fail(std::exchange(unconfirmed_, OkStatus()), SQLITE_IOERR_LOCK);
   if (level_ == SQLITE_LOCK_NONE) {
     if (const int code = Share(); code != SQLITE_OK) return code;
     level_ = SQLITE_LOCK_SHARED;
@@ -88,6 +96,7 @@ int Database::Unlock(int level) {
   level_ = level;
   doomed_ = OkStatus();
   awaits_undo_ = false;
+  Confirm();
   Discard();
   return SQLITE_OK;
 }
@@ -151,7 +160,8 @@ Status Database::Begin() {
 // another database. Otherwise Reserve reports the error.
 Status Database::BeginWriting() {
   granted_.reset();
-  session().BeginWriting(nullptr, [this](const Status& s) { granted_ = s; });
+  session().BeginWriting(
+      nullptr, [this](const Status& s) { granted_ = s; }, ShowsNothingBeforeItsCommit());
   while (!granted_) {
     // The busy timeout is for other writers. A restart or an election must not use it up.
     if (!session().queued()) {
@@ -228,9 +238,37 @@ bool Database::WritesHere(std::string_view sql) const {
   // Before that version, attached databases cannot be listed. Read ends most wrong guesses then.
   if (api.libversion_number() >= 3'039'000 && api.db_name(connection, 2) != nullptr) return false;
 #endif
-  const auto text = absl::StripLeadingAsciiWhitespace({sql.data(), sql.size()});
-  return std::ranges::any_of(
-      kWritingWords, [text](const char* word) { return absl::StartsWithIgnoreCase(text, word); });
+  return !WritingWordOf(sql).empty();
+}
+
+// SQLite gives a file no way to fail a ROLLBACK, or to take back a row. So only a statement that is a
+// whole transaction, and returns no rows, may read commits that can still be lost.
+bool Database::ShowsNothingBeforeItsCommit() const {
+  const sqlite3_api_routines& api = host_.api;
+  sqlite3* const connection = participant_.connection();
+  if (api.get_autocommit(connection) == 0 || !participant_.IsAlone()) return false;
+  for (sqlite3_stmt* s = nullptr; (s = api.next_stmt(connection, s)) != nullptr;) {
+    if (api.stmt_busy(s) == 0) continue;
+    const char* const sql = api.sql(s);
+    const std::string_view word = WritingWordOf(sql != nullptr ? sql : "");
+    if (word.empty() || word == "begin" || api.column_count(s) > 0) return false;
+  }
+  return true;
+}
+
+// The statement ends without a commit, for example because a pending row violates its constraint.
+void Database::Confirm() {
+  if (!session().provisional()) return;
+  dirty_.Cut(0);
+  written_ = false;
+  const Status confirmed = waiting_->Wait(
+      [this](Session::Done done) { session().Commit(dirty_, session().size(), std::move(done)); });
+  seen_ = -1;
+  if (confirmed.ok()) return;
+  unconfirmed_ = {
+      StatusCode::kAborted,
+      "the last statement has failed on a state that may have been lost; run it again: " +
+          confirmed.message()};
 }
 
 void Database::ShowLife() {
@@ -264,7 +302,12 @@ int Database::Read(char* to, size_t count, uint64_t at) {
   if (session().locked()) {
     // A writer reads only the first page before it asks for RESERVED. So the guess was wrong.
     constexpr size_t kSmallestPage = 512;
-    if (level_ == SQLITE_LOCK_SHARED && at > 0 && count >= kSmallestPage) session().End();
+    if (level_ == SQLITE_LOCK_SHARED && at > 0 && count >= kSmallestPage) {
+      Confirm();
+      if (!unconfirmed_.ok())
+        return Fail(std::exchange(unconfirmed_, OkStatus()), SQLITE_IOERR_READ);
+      session().End();
+    }
     ShowLife();
   }
   const size_t there = at < size_ ? std::min<uint64_t>(count, size_ - at) : 0;
@@ -329,9 +372,10 @@ void Database::Discard() {
   if (written_) dirty_.Cut(0);
   written_ = false;
   participant_.Reset();
-  size_ = session().size();
+  if (session().provisional()) seen_ = -1;
   if (session().locked()) waiting_->KeepStream();  // otherwise the End could be lost
   session().End();
+  size_ = session().size();
   waiting_->loop().EndTurn();
 }
 
@@ -339,6 +383,7 @@ void Database::DropInherited() {
   if (!waiting_->NoticeFork()) return;
   if (level_ >= SQLITE_LOCK_RESERVED) {
     doomed_ = {StatusCode::kInternal, "the transaction began before fork, and is the parent's"};
+    seen_ = -1;  // its turn may have been early
   }
   Discard();
 }
@@ -407,7 +452,7 @@ int Database::Sync(const char* super_journal) {
 
 int Database::Commit() {
   participant_.Reset();
-  if (doomed_.ok() && !written_) return SQLITE_OK;
+  if (doomed_.ok() && !written_ && !session().provisional()) return SQLITE_OK;
   const uint32_t old_counter = counter_;
   if (doomed_.ok()) doomed_ = PrepareHeader();
   if (doomed_.ok()) {
@@ -468,7 +513,9 @@ int Database::Pragma(char** words) {
              " commits=" + std::to_string(stats.commits) +
              " blocks_sent=" + std::to_string(stats.blocks_sent) +
              " bytes_sent=" + std::to_string(stats.bytes_sent) +
-             " bytes_received=" + std::to_string(stats.bytes_received);
+             " bytes_received=" + std::to_string(stats.bytes_received) +
+             " shared_blocks=" + std::to_string(stats.shared_blocks) +
+             " early_turns=" + std::to_string(stats.early_turns);
   }
   if (answer.empty()) return SQLITE_NOTFOUND;
   words[0] = host_.api.mprintf("%s", answer.c_str());

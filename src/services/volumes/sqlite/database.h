@@ -10,6 +10,9 @@
 //                    if exclusive locking, begun within a transaction, has stopped the counter
 //   unlock           drops what was not committed
 //
+// A lone statement that returns no rows may take an early turn. If it then changes nothing, or fails,
+// an empty commit confirms its snapshot before it ends.
+//
 // The change counter is stored as 0, so most commits leave block 0 alone. Each connection sees a
 // counter of its own, which rises when SQLite must drop its cache.
 #pragma once
@@ -65,6 +68,8 @@ class Database final : public OpenFile {
   bool LocksForEver() const;
   std::string_view WritingStatement() const;
   bool WritesHere(std::string_view sql) const;
+  bool ShowsNothingBeforeItsCommit() const;
+  void Confirm();
   void ShowLife();
 
   Result<const char*> Stored(uint64_t block);
@@ -107,8 +112,9 @@ class Database final : public OpenFile {
   std::array<char, kBlockBytes> first_{};  // block 0 with `counter_`
 
   bool awaits_undo_ = false;  // a commit has failed, and SQLite has not begun to undo it
-  Status doomed_;  // why the transaction cannot commit; its writes are ignored until it ends
-  Status broken_;  // why everything fails until the file is opened again
+  Status doomed_;       // why the transaction cannot commit; its writes are ignored until it ends
+  Status unconfirmed_;  // why the last statement may have failed for no lasting reason
+  Status broken_;       // why everything fails until the file is opened again
 };
 
 }  // namespace cairn::volumes

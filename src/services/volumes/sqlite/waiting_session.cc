@@ -10,6 +10,7 @@
 #include "src/net/tls/network.h"
 #include "src/services/volumes/format/block.h"
 #include "src/services/volumes/sqlite/password_file.h"
+#include "src/services/volumes/sqlite/shared_memory.h"
 
 namespace cairn::volumes {
 namespace {
@@ -112,6 +113,7 @@ Status WaitingSession::Start(const std::string& folder, std::string password) {
   options.max_stale = link_.max_stale;
   options.timeout = link_.timeout;
   options.cache_blocks = static_cast<size_t>(link_.cache) / kBlockBytes;
+  options.shared = OpenSharedMemory(options, link_, folder);
   session_.emplace(env::Env{plain.executor, plain.files, tls_ != nullptr ? *tls_ : plain.network},
                    std::move(options));
   return OkStatus();

@@ -371,6 +371,7 @@ void Machine::Expect(command::Kind kind, std::string_view body) {
   if (!DecodeRequestCommand(body, &decoded)) return;
   const auto* write = std::get_if<Write>(&decoded.request.what);
   if (write == nullptr) return;
+  if (append_observer_) append_observer_({decoded.request.session, decoded.request.tag}, *write);
   // The size of the key's value. If it is not in memory, this fetches it and assumes the worst.
   const auto warm = [this](const BlockKey& key) {
     size_t size = 0;

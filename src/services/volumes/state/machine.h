@@ -40,6 +40,9 @@ class Machine final : public etcd::Machine {
   // Runs after each entry with a command, when readers see it.
   using Observer = std::function<void(const std::optional<Progress>&)>;
 
+  // Runs when a Write has entered this member's log. It must not call the replica's requests.
+  using AppendObserver = std::function<void(Ticket by, const Write& write)>;
+
   static Result<std::unique_ptr<apply::KindApplier>> Make(const member::MachineParts& parts,
                                                           size_t most_patch_bytes);
 
@@ -51,6 +54,7 @@ class Machine final : public etcd::Machine {
   void Committed() override;
 
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
+  void SetAppendObserver(AppendObserver observer) { append_observer_ = std::move(observer); }
 
   // These never show a half-applied entry.
   const Snapshot& head() const { return head_; }
@@ -105,6 +109,7 @@ class Machine final : public etcd::Machine {
   LogIndex last_command_;
   std::optional<Progress> progress_;  // of the current entry
   Observer observer_;
+  AppendObserver append_observer_;
   std::string old_, joined_, value_;  // members only to avoid allocations
 };
 

@@ -83,6 +83,7 @@ void ServeVolumes(router::EtcdFrontEnd& front_end, NodeId self, const VolumeTime
                            .machine = MachineOf(group),
                            .directory = group.directory(),
                            .alarms = group.alarms(),
+                           .versions = group.versions(),
                            .catch_up = store.services().catch_up(),
                            .quota = store.services().quota(),
                            .board = group.board(),
