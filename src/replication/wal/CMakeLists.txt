@@ -4,7 +4,8 @@ cairn_library(wal
   DEPS cairn_base cairn_env absl::any_invocable)
 
 cairn_test(wal_test BACKGROUND
-  SOURCES wal_check_test.cc wal_damage_test.cc wal_groups_test.cc wal_posix_test.cc wal_reuse_test.cc wal_sim_test.cc wal_test.cc
+  SOURCES wal_check_test.cc wal_damage_test.cc wal_groups_test.cc wal_posix_test.cc wal_reuse_test.cc wal_sim_test.cc
+          wal_start_test.cc wal_test.cc
   DEPS cairn_wal cairn_env_sim cairn_env_posix)
 
 # Not a test: what a write costs on this machine's disk.

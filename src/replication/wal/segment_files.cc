@@ -45,7 +45,20 @@ Status WriteFill(env::File& file, const SegmentPlan& plan, uint64_t end) {
   return OkStatus();
 }
 
+Status AllocateWhole(env::File& file, uint64_t had_bytes, uint64_t bytes) {
+  Status allocated = file.Allocate(bytes);
+  // The part that it has got may be all the room that the disk had.
+  if (!allocated.ok() && had_bytes == 0) (void)file.Truncate(0);
+  return allocated;
+}
+
 }  // namespace
+
+Status AllocateSpare(env::FileSystem& files, const std::string& directory, uint64_t number,
+                     uint64_t segment_bytes) {
+  const auto file = files.Open(directory + "/" + SpareName(number), env::OpenMode::kCreateNew);
+  return file.ok() ? AllocateWhole(**file, 0, ReusableFileBytes(segment_bytes)) : file.status();
+}
 
 Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const SegmentPlan& plan) {
   const std::string folder = plan.directory + "/";
@@ -59,11 +72,7 @@ Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const 
   if (*size > file_bytes) {
     if (Status s = (*file)->Truncate(file_bytes); !s.ok()) return s;
   }
-  if (Status s = (*file)->Allocate(file_bytes); !s.ok()) {
-    // The part that it has got may be all the room that the disk had.
-    if (*size == 0) (void)(*file)->Truncate(0);
-    return s;
-  }
+  if (Status s = AllocateWhole(**file, *size, file_bytes); !s.ok()) return s;
   Result<bool> noted = false;
   if (plan.reusable) {
     Result<std::unique_ptr<env::File>> on_disk = std::unique_ptr<env::File>();

@@ -30,6 +30,16 @@ struct SegmentPlan {
   bool reusable = false;  // only once the upgrade is durable
 };
 
+// A new log begins with a short segment, so that nobody waits for the fill of a large one.
+inline uint64_t FirstSegmentBytes(uint64_t segment_bytes) {
+  constexpr uint64_t kShortBytes = 4 << 20;
+  return segment_bytes > 4 * kShortBytes ? kShortBytes : segment_bytes;
+}
+
+// Creates the spare with this number, with room for a segment of either kind.
+Status AllocateSpare(env::FileSystem& files, const std::string& directory, uint64_t number,
+                     uint64_t segment_bytes);
+
 // Ok: the segment may be written. The returned file is open for that.
 Result<std::unique_ptr<env::File>> PrepareSegment(env::FileSystem& files, const SegmentPlan& plan);
 

@@ -30,6 +30,16 @@ Status WriteAndSync(env::FileSystem& files, const std::string& path, uint64_t of
   return s.ok() ? (*file)->Sync() : s;
 }
 
+bool HasShortSegment(env::FileSystem& files, const Options& options, const SegmentInfo& active) {
+  const uint64_t bytes = FirstSegmentBytes(options.segment_bytes);
+  if (bytes == options.segment_bytes) return false;
+  if (active.number == 1) return active.bytes == bytes;
+  const auto file = files.Open(options.directory + "/" + SegmentName(1), env::OpenMode::kRead);
+  if (!file.ok()) return false;
+  const Result<uint64_t> size = (*file)->Size();
+  return size.ok() && *size == bytes;
+}
+
 }  // namespace
 
 Segments::Segments(env::Env env, const Options& options, const RecoveredLog& found,
@@ -43,6 +53,7 @@ Segments::Segments(env::Env env, const Options& options, const RecoveredLog& fou
       // A crash may have left older segments.
       lowest_file_(found.unneeded.empty() ? found.first_segment : found.unneeded.front()),
       first_(found.first_segment),
+      began_short_(HasShortSegment(env.files, options, *found.active)),
       active_{*found.active, std::move(active)},
       upgrade_asked_(found.upgraded),
       upgraded_(found.upgraded),
@@ -56,6 +67,12 @@ Segments::Segments(env::Env env, const Options& options, const RecoveredLog& fou
 
 std::string Segments::PathOf(uint64_t number) const {
   return options_.directory + "/" + SegmentName(number);
+}
+
+uint64_t Segments::BytesFrom(uint64_t number) const {
+  const uint64_t count = active_.info.number - number;
+  if (count == 0 || number > 1 || !began_short_) return count * options_.segment_bytes;
+  return FirstSegmentBytes(options_.segment_bytes) + (count - 1) * options_.segment_bytes;
 }
 
 void Segments::PrepareNext(bool at_once) {
@@ -117,13 +134,17 @@ void Segments::Retire() {
   for (; lowest_file_ < first_; ++lowest_file_) {
     if (env_.files.Exists(PathOf(lowest_file_))) numbers.push_back(lowest_file_);
   }
+  // As a spare, the short segment would have to grow, which fails on a full disk. It goes last, so
+  // it is not among those that are kept.
+  const bool has_short = began_short_ && !numbers.empty() && numbers.front() == 1;
+  if (has_short) std::rotate(numbers.begin(), numbers.begin() + 1, numbers.end());
   const size_t have = spares_.size() + coming_spares_;
   const size_t keep = options_.spare_segments > have ? options_.spare_segments - have : 0;
-  const size_t coming = std::min(keep, numbers.size());
+  const size_t coming = std::min(keep, numbers.size() - (has_short ? 1 : 0));
   coming_spares_ += coming;
   if (auto* missing = std::get_if<Missing>(&next_)) missing->again_at = {};  // there is room now
-  const auto retire = [&files = env_.files, directory = options_.directory, numbers, keep] {
-    return RetireSegments(files, directory, numbers, keep);
+  const auto retire = [&files = env_.files, directory = options_.directory, numbers, coming] {
+    return RetireSegments(files, directory, numbers, coming);
   };
   env::OnWorker(*worker_, retire, [this, coming](Result<std::vector<std::string>> names) {
     coming_spares_ -= coming;

@@ -33,6 +33,10 @@ class Segments {
   const SegmentInfo& active() const { return active_.info; }
   env::File& active_file() { return *active_.file; }
   std::string PathOf(uint64_t number) const;
+  // The size of the segments from this one up to the active one, without that.
+  uint64_t BytesFrom(uint64_t number) const;
+  // See FirstSegmentBytes.
+  bool IsActiveShort() const { return active_.info.number == 1 && began_short_; }
 
   // ---- The next segment ----
   bool HasNext() const { return std::holds_alternative<OpenSegment>(next_); }
@@ -82,6 +86,7 @@ class Segments {
 
   uint64_t lowest_file_;  // the lowest segment that Retire has not seen
   uint64_t first_;
+  const bool began_short_;  // segment 1 is short, and was there when the log was opened
   OpenSegment active_;
   std::variant<Missing, Preparing, OpenSegment> next_;
   uint64_t damaged_ = 0;

@@ -36,6 +36,11 @@ Result<std::unique_ptr<env::File>> StartLog(env::Env env, const Options& options
   if (!found->spares.empty()) {
     plan.spare = found->spares.back();
     found->spares.pop_back();
+  } else if (FirstSegmentBytes(plan.bytes) < plan.bytes) {
+    // The log has room for a whole segment from its start, even if others then fill the disk.
+    if (Status s = AllocateSpare(env.files, plan.directory, 2, plan.bytes); !s.ok()) return s;
+    found->spares.push_back(SpareName(2));
+    plan.bytes = FirstSegmentBytes(plan.bytes);
   }
   found->log_id = plan.log_id;
   found->active = SegmentInfo{plan.number, plan.generation, plan.bytes};

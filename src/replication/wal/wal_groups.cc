@@ -62,7 +62,7 @@ Reach WalImpl::ReachOf(GroupId group) const {
   if (lacks_room_ && full > 0) {
     return {.bytes = UINT64_MAX, .oldest_until = log->LastUpToSegment(*lowest)};
   }
-  Reach reach{.bytes = full * options_.segment_bytes + end_.offset()};
+  Reach reach{.bytes = segments_.BytesFrom(*lowest) + end_.offset()};
   if (full > 0 && groups_.size() > 1) reach.oldest_until = log->LastUpToSegment(*lowest);
   return reach;
 }

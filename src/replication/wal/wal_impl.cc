@@ -102,7 +102,9 @@ void WalImpl::Gather() {
 }
 
 void WalImpl::StartRecord(bool may_inline) {
-  queue_.TakeBatch();
+  // A batch may not fit into a short segment, which can only be left once it holds a record. So that
+  // segment begins with a mark.
+  if (!segments_.IsActiveShort() || !end_.OpensSegment()) queue_.TakeBatch();
   crowded_ = IsCrowded(queue_.batch());
   const bool last_needed = std::exchange(needs_free_loop_, NeedsFreeLoop(queue_.batch()));
   BuildRecord();
@@ -210,7 +212,10 @@ void WalImpl::OnWritten(const Status& status, env::Duration took) {
   if (observer_) observer_(took);
   reader_.CloseBelow(segments_.first());
   segments_.Retire();
-  if (end_.offset() >= segments_.active().bytes / 4 || segments_.IsLeavingActive()) {
+  // A short segment leaves little time to fill its successor, so that begins in the first pause.
+  const bool pauses = !queue_.BatchWantsSync() && !queue_.WantsSync();
+  if (end_.offset() >= segments_.active().bytes / 4 || segments_.IsLeavingActive() ||
+      (segments_.IsActiveShort() && pauses)) {
     segments_.PrepareNext(/*at_once=*/false);
   }
   if (queue_.BatchWantsSync() || groups_.HasWaitingCuts() || queue_.HasWaiting()) idle_.Arm();
@@ -279,7 +284,7 @@ uint64_t WalImpl::WrittenBytes(GroupId group) const {
 Stats WalImpl::stats() const {
   Stats stats = stats_;
   const uint64_t full = segments_.active().number - segments_.first();
-  stats.retained_bytes = full * options_.segment_bytes + end_.offset();
+  stats.retained_bytes = segments_.BytesFrom(segments_.first()) + end_.offset();
   stats.segments = static_cast<uint32_t>(full + 1);
   return stats;
 }
