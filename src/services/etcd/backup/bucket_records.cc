@@ -4,9 +4,9 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
+#include "src/base/prefetch.h"
 #include "src/store/lease/lessor.h"
 #include "src/store/mvcc/codec.h"
 #include "src/store/mvcc/reader.h"
@@ -19,6 +19,9 @@ using mvcc::SortedFiles;
 
 // The memory for the values of a batch. A larger batch reads more of what lies together at a time.
 constexpr size_t kBatchBytes = 32 << 20;
+// A search in the files costs about as much as this many steps of a cursor.
+constexpr uint64_t kMostSteps = 8;
+constexpr size_t kPrefetchAhead = 4;
 
 Status Damaged(std::string_view what) {
   return {StatusCode::kDataLoss, "store: " + std::string(what) + " cannot be decoded"};
@@ -87,63 +90,104 @@ class Versions final : public BucketRecords {
       : cursor_(versions), files_(files), stop_(stop) {}
 
   Result<bool> Next() override {
-    if (++at_ < batch_.size()) return true;
-    if (Status s = ReadBatch(); !s.ok()) return s;
-    at_ = 0;
-    return !batch_.empty();
+    if (++at_ >= batch_.size()) {
+      if (Status s = ReadBatch(); !s.ok()) return s;
+      at_ = 0;
+      if (batch_.empty()) return false;
+    }
+    key_ = EncodeRevision(batch_[at_].revision, batch_[at_].deleted);
+    return true;
   }
-  std::string_view key() const override { return batch_[at_].record.key; }
-  std::string_view value() const override { return batch_[at_].record.value; }
+  std::string_view key() const override { return key_; }
+  std::string_view value() const override {
+    return std::string_view(bytes_).substr(batch_[at_].at, batch_[at_].value_bytes);
+  }
 
  private:
+  // Its place in `bytes_` first holds the key, and then the value of the record, which is longer.
   struct Item {
-    std::string key;
     mvcc::Revision revision;
-    size_t value_bytes = 0;
-    Record record;
+    size_t at = 0, key_bytes = 0, value_bytes = 0;
+    bool deleted = false;
   };
+  using Places = std::vector<std::pair<uint64_t, size_t>>;  // in the files, and in the batch
 
   Status ReadBatch() {
     batch_.clear();
-    for (size_t bytes = 0; bytes < kBatchBytes;) {
+    bytes_.clear();
+    bytes_.reserve(kBatchBytes +
+                   kBatchBytes / 4);  // the system provides only the pages that are used
+    places_.clear();
+    while (bytes_.size() + batch_.size() * (sizeof(Item) + sizeof(places_[0])) < kBatchBytes) {
       const Result<bool> more = cursor_.Next();
       if (!more.ok()) return more.status();
       if (!*more) break;
-      const ListedVersion& version = cursor_.version();
-      batch_.push_back({std::string(version.key), version.revision, version.value_bytes, {}});
-      bytes += sizeof(Item) + 2 * version.key.size() + version.value_bytes;
+      const ListedVersion& listed = cursor_.version();
+      if (listed.value_bytes < listed.key.size()) return NotAsListed();
+      places_.emplace_back(listed.place, batch_.size());
+      batch_.push_back(
+          {listed.revision, bytes_.size(), listed.key.size(), listed.value_bytes, listed.deleted});
+      bytes_.append(listed.key).append(listed.value_bytes - listed.key.size(), '\0');
     }
-    std::vector<Item*> by_key;
-    by_key.reserve(batch_.size());
-    for (Item& item : batch_) by_key.push_back(&item);
-    std::ranges::sort(by_key, [](const Item* a, const Item* b) {
-      return std::tie(a->key, b->revision) < std::tie(b->key, a->revision);
-    });
-    for (Item* item : by_key) {
+    return batch_.empty() ? OkStatus() : ReadValues();
+  }
+
+  // In the order of the files. Beyond the end it is the last one.
+  const Item& ItemAt(size_t i) const {
+    return batch_[places_[std::min(i, places_.size() - 1)].second];
+  }
+
+  Status ReadValues() {
+    std::ranges::sort(places_, {}, &Places::value_type::first);
+    // If the versions lie close together, one walk over all is cheaper than a search for each.
+    const bool dense = places_.back().first - places_.front().first < kMostSteps * places_.size();
+    const auto walk =
+        dense ? files_.NewCursor(Family::kVersions, SortedFiles::Reach::kStepwise) : nullptr;
+    for (size_t i = 0; i < places_.size(); ++i) {
       if (stop_) return Stopped();
-      if (Status s = Read(item); !s.ok()) return s;
+      // The order of the files leads all over the batch.
+      PrefetchLine(&ItemAt(i + 2 * kPrefetchAhead));
+      PrefetchLine(&bytes_[ItemAt(i + kPrefetchAhead).at]);
+      const Item& item = ItemAt(i);
+      const std::string_view key = std::string_view(bytes_).substr(item.at, item.key_bytes);
+      mvcc::EncodeVersionKey(key, item.revision, &encoded_key_);
+      if (dense && i == 0) walk->Seek(encoded_key_);
+      const Result<std::string_view> encoded = dense ? WalkTo(*walk) : Search();
+      if (!encoded.ok()) return encoded.status();
+      std::string_view value;
+      const auto meta = mvcc::DecodeVersion(*encoded, &value);
+      if (!meta) return Damaged("a version");
+      EncodeChange(ChangeOf(key, item.revision, *meta, value), &record_);
+      if (record_.value.size() != item.value_bytes || meta->live() == item.deleted)
+        return NotAsListed();
+      record_.value.copy(bytes_.data() + item.at, item.value_bytes);
     }
     return OkStatus();
   }
 
-  Status Read(Item* item) {
-    mvcc::EncodeVersionKey(item->key, item->revision, &encoded_key_);
+  // Both find the version at `encoded_key_`.
+  Result<std::string_view> WalkTo(SortedFiles::Cursor& walk) const {
+    while (walk.Valid() && walk.key() < encoded_key_) walk.Next();
+    if (walk.Valid() && walk.key() == encoded_key_ && !walk.deleted() && walk.Load())
+      return walk.value();
+    return walk.status().ok() ? NotAsListed() : walk.status();
+  }
+  Result<std::string_view> Search() {
     const Result<bool> found = files_.Get(Family::kVersions, encoded_key_, &encoded_);
     if (!found.ok()) return found.status();
     if (!*found) return NotAsListed();
-    std::string_view value;
-    const auto meta = mvcc::DecodeVersion(encoded_, &value);
-    if (!meta) return Damaged("a version");
-    EncodeChange(ChangeOf(item->key, item->revision, *meta, value), &item->record);
-    return item->record.value.size() == item->value_bytes ? OkStatus() : NotAsListed();
+    return std::string_view(encoded_);
   }
 
   RevisionOrder::Cursor cursor_;
   SortedFiles& files_;
   const std::atomic<bool>& stop_;
   std::vector<Item> batch_;
+  std::string bytes_;
+  Places places_;
   size_t at_ = 0;
-  std::string encoded_key_, encoded_;
+  std::string key_, encoded_key_, encoded_;
+  Record record_;
 };
 
 class Sizes final : public BucketRecords {
@@ -194,7 +238,7 @@ VersionLister::VersionLister(SortedFiles& files, int64_t compacted)
 // docs/reference/formats/disk.md#store says which versions are hidden.
 Result<bool> VersionLister::Step(size_t bytes, RevisionOrder* versions) {
   std::string unescaped;
-  for (size_t read = 0; cursor_->Valid(); cursor_->Next()) {
+  for (size_t read = 0; cursor_->Valid(); cursor_->Next(), ++place_) {
     if (read >= bytes) return true;
     read += cursor_->key().size() + cursor_->value().size();
     const std::string_view prefix = mvcc::VersionKeyPrefix(cursor_->key());
@@ -211,7 +255,7 @@ Result<bool> VersionLister::Step(size_t bytes, RevisionOrder* versions) {
     if (!kept) continue;
     const mvcc::Change change = ChangeOf(version->key, version->revision, *meta, value);
     if (Status s = versions->Add(
-            {version->revision, change.deleted, EncodedValueBytes(change), version->key});
+            {version->revision, change.deleted, EncodedValueBytes(change), version->key, place_});
         !s.ok()) {
       return s;
     }

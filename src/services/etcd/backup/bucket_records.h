@@ -41,6 +41,7 @@ class VersionLister {
   const std::unique_ptr<mvcc::SortedFiles::Cursor> cursor_;
   const int64_t compacted_;
   std::string at_;       // the key of the last version, as the files have it
+  uint64_t place_ = 0;   // of the cursor
   bool hidden_ = false;  // a newer version hides the rest of that key
 };
 // Their records. Values are read in batches, each in the order of the files.

@@ -112,6 +112,24 @@ TEST_F(DatabaseTest, WhatACompactionHidesIsNotInIt) {
             (bolt::Pairs{{"finishedCompactRev", revision}, {"scheduledCompactRev", revision}}));
 }
 
+// Hidden versions lie between those of the backup. With a few the files are walked, with many searched.
+TEST_F(DatabaseTest, VersionsThatLieCloseOrFarApart) {
+  const std::string large(100'000, 'v');
+  std::vector<std::string> expected;
+  for (const int rewrites : {2, 100}) {
+    expected.clear();
+    for (const std::string& key : {std::string("c"), std::string("a\0b", 3), std::string("a")}) {
+      for (int i = 0; i < rewrites; ++i) h_.Put(key, "old");
+      const std::string value = key == "c" ? large : key;
+      h_.Put(key, value);
+      expected.push_back(key + "@" + std::to_string(h_.store().revision()) + ".0=" + value);
+    }
+    h_.FlushAll();
+    h_.Compact(h_.store().revision());
+    EXPECT_TRUE(Changes(Read().at("key")) == expected) << rewrites;
+  }
+}
+
 TEST_F(DatabaseTest, LeasesUsersRolesAndAlarms) {
   lease::Lessor lessor(h_.store());
   alarm::Alarms alarms(h_.store());

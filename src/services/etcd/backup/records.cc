@@ -14,9 +14,10 @@ constexpr size_t kRevisionBytes = 17;
 constexpr char kTombstone = 't';
 
 void AppendRevision(mvcc::Revision revision, bool deletion, std::string* to) {
-  *to += OrderedKey(static_cast<uint64_t>(revision.main), kSeparator);
-  *to += OrderedKey(static_cast<uint64_t>(revision.sub));
-  if (deletion) to->push_back(kTombstone);
+  char bytes[kRevisionBytes + 1];
+  WriteOrderedKey(bytes, static_cast<uint64_t>(revision.main), kSeparator,
+                  static_cast<uint64_t>(revision.sub), kTombstone);
+  to->append(bytes, kRevisionBytes + (deletion ? 1 : 0));
 }
 
 }  // namespace

@@ -21,12 +21,13 @@ Status Unreadable() {
 }  // namespace
 
 void Fields(auto& io, Is<ListedVersion> auto& v) {
-  io(v.revision.main, v.revision.sub, v.deleted, v.value_bytes, v.key);
+  io(v.revision.main, v.revision.sub, v.deleted, v.value_bytes, v.key, v.place);
 }
 
 Status RevisionOrder::Add(const ListedVersion& version) {
-  collected_.push_back({version.revision, encoded_.size()});
+  const auto at = static_cast<uint32_t>(encoded_.size());
   codec::Append(&encoded_, version);
+  collected_.push_back({version.revision, at, static_cast<uint32_t>(encoded_.size() - at)});
   const size_t used = encoded_.size() + collected_.size() * sizeof(Collected);
   return used < memory_bytes_ ? OkStatus() : EndRun(/*to_file=*/true);
 }
@@ -60,8 +61,7 @@ Status RevisionOrder::EndRun(bool to_file) {
   };
   block.resize(sizeof(BlockSize));
   for (const Collected& each : collected_) {
-    WireReader reader(std::string_view(encoded_).substr(each.at));
-    codec::Append(&block, codec::Take<ListedVersion>(reader));
+    block.append(encoded_, each.at, each.bytes);
     if (block.size() < kBlockBytes) continue;
     if (Status s = end_block(); !s.ok()) return s;
   }

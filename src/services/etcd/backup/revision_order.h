@@ -28,6 +28,7 @@ struct ListedVersion {
   bool deleted = false;
   size_t value_bytes = 0;  // of its record in the backup
   std::string_view key;
+  uint64_t place = 0;  // how many versions the store's files have before it
 };
 
 class RevisionOrder {
@@ -40,6 +41,7 @@ class RevisionOrder {
 
  public:
   // Makes its files in `folder`, which must exist. Whoever owns the folder removes them.
+  // `memory_bytes` is below 4 GiB.
   RevisionOrder(env::FileSystem& files, std::string folder, size_t memory_bytes)
       : files_(files), folder_(std::move(folder)), memory_bytes_(memory_bytes) {}
   RevisionOrder(const RevisionOrder&) = delete;
@@ -78,7 +80,7 @@ class RevisionOrder {
  private:
   struct Collected {
     mvcc::Revision revision;
-    size_t at = 0;  // in encoded_
+    uint32_t at = 0, bytes = 0;  // in encoded_
   };
 
   Status EndRun(bool to_file);

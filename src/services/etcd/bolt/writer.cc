@@ -68,7 +68,12 @@ Writer::Extent Writer::Finish() {
   return {root, end_};
 }
 
-std::string Writer::TakePages() { return std::exchange(pages_, {}); }
+// The next pages are probably as many, and growing would copy them again and again.
+std::string Writer::TakePages() {
+  std::string taken = std::exchange(pages_, {});
+  pages_.reserve(taken.size());
+  return taken;
+}
 
 void Writer::AddToLeaf(uint32_t flags, std::string_view key, std::string_view value) {
   const size_t bytes = sizeof(LeafElement) + key.size() + value.size();
