@@ -29,6 +29,6 @@ cairn_test(member_test BACKGROUND
   DEPS cairn_etcd_kind cairn_proto cairn_env_posix cairn_env_sim)
 
 cairn_test(member_groups_test
-  SOURCES groups/catalog_test.cc groups/groups_sim_test.cc groups/open_queue_test.cc loops/loops_test.cc
-    lineage_rules_test.cc lineage_sim_test.cc store_handle_test.cc
+  SOURCES groups/catalog_test.cc groups/founding_sim_test.cc groups/groups_sim_test.cc groups/open_queue_test.cc
+    loops/loops_test.cc lineage_rules_test.cc lineage_sim_test.cc store_handle_test.cc
   DEPS cairn_service_store cairn_etcd_kind cairn_proto cairn_env_sim)

@@ -17,6 +17,8 @@
 namespace cairn::member {
 namespace {
 
+constexpr env::Duration kFirstCampaignPause = env::milliseconds(3);
+
 raft::ConfState FirstConf(const HostOptions& host) {
   raft::ConfState conf;
   for (const membership::Member& m : host.members) conf.voters.push_back(m.id);
@@ -43,6 +45,24 @@ void ProposeSkipIfDue(GroupMember& group) {
   };
   group.ungated_replica().Propose(apply::SkipCommand(executor.UnixNanos(), /*only_if_due=*/true),
                                   env::Time::Never(), repeat);
+}
+
+// A new group has no leader to wait for, so one member campaigns at once. The others may not have
+// opened their copies yet, so it asks again until the election has begun. Pre-vote makes that harmless.
+//
+// In the first group it waits until it reaches all founders. One that missed the election would
+// need to be readmitted, and the first stores would lack its copy. If one stays away, the ordinary
+// timeouts elect a leader.
+void CampaignWhileNew(HostLoop& host, GroupMember& group, env::Time opened) {
+  replica::Replica& replica = group.ungated_replica();
+  env::Executor& executor = group.env().executor;
+  const env::Duration waited = executor.Now() - opened;
+  if (replica.term() != Term() || waited > group.election_timeout()) return;
+  const auto is_reached = [&](const membership::Member& m) { return host.Reaches(m.id); };
+  if (group.id() != kFirstGroup || std::ranges::all_of(host.options().members, is_reached))
+    replica.Campaign();
+  executor.Schedule(executor.Now() + kFirstCampaignPause + waited / 4,
+                    [&host, &group, opened] { CampaignWhileNew(host, group, opened); });
 }
 
 }  // namespace
@@ -104,6 +124,14 @@ Status GroupMember::Start() {
   AnswerQuestions();
   Observe();
   UpdateServes();
+  // The group's id decides who campaigns first.
+  const std::vector<NodeId> first =
+      is_first() ? FirstConf(host_.options()).voters : record_.first.members;
+  if (replica_->term() == Term() && !first.empty() &&
+      first[id().value % first.size()] == host_.self() &&
+      options_.replica.election_delay == env::Duration(0)) {
+    scope_.Post([this] { CampaignWhileNew(host_, *this, scope_.Now()); });
+  }
   if (is_first()) {
     cluster_duties_ = std::make_unique<ClusterDuties>(host_, scope_, *replica_, *state_, options_,
                                                       [this] { return rejoining(); });
@@ -113,12 +141,6 @@ Status GroupMember::Start() {
                                    [this] { return host_.HasOpenCalls(*this); });
   FollowFirstGroup();
   if (!log_length.ok()) failures_->OnPromisesLost(log_length.message());
-  // A new store need not wait for an election timeout. The group's id decides who campaigns.
-  const std::vector<NodeId>& first = record_.first.members;
-  if (replica_->term() == Term() && first[id().value % first.size()] == host_.self() &&
-      options_.replica.election_delay == env::Duration(0)) {
-    replica_->Campaign();
-  }
   return OkStatus();
 }
 

@@ -55,7 +55,8 @@ Result<std::unique_ptr<Host>> Host::Open(env::Env env, MemberOptions options,
 Status Host::Start() {
   HostIo& io = *context().io;
   if (Status s = io.OpenLog(); !s.ok()) return s;
-  context().map = std::make_unique<MapFollower>(env(), options(), [this] { PublishCatalog(); });
+  context().map = std::make_unique<MapFollower>(
+      env(), options(), std::bind_front(&Host::ConnectedSince, this), [this] { PublishCatalog(); });
   GroupFiles files = GroupFiles::Open(env().files, options());
   auto loaded = GroupMember::Load(*this, FirstRecord(), options(), std::move(files),
                                   LogOfGroup::Read(wal(), kFirstGroup, !others_.empty()));

@@ -52,6 +52,7 @@ FirstStart::FirstStart(env::Env env, const config::Config& config, Done done)
 
 // The token is mixed with the cluster's id, so that no other cluster grants the request.
 void FirstStart::Ask(Other& other) {
+  other.pauses = false;
   transport::Applicant applicant;
   if (nonce_ != 0 && other.meant) {
     applicant = {nonce_,
@@ -91,11 +92,15 @@ void FirstStart::OnSought(const transport::Hello& hello) {
   const auto has_it = [&](const Other& other) {
     return std::ranges::count(other.urls, hello.urls.front()) > 0;
   };
-  if (membership::AddressesOf(hello.urls).empty() || std::ranges::any_of(others_, has_it)) return;
-  Ask(others_.emplace_back(Other{hello.name, hello.urls}));
+  if (membership::AddressesOf(hello.urls).empty()) return;
+  const auto known = std::ranges::find_if(others_, has_it);
+  if (known == others_.end()) return Ask(others_.emplace_back(Other{hello.name, hello.urls}));
+  // It runs now, so founders that start together need not wait for their next round of questions.
+  if (known->pauses && known->urls.size() == 1) Ask(*known);
 }
 
 void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
+  from.pauses = false;
   const auto told = membership::DecodeIntroduction(bytes);
   if (!told.ok()) return OnMissed(from, told.status());
   if (from.meant != told->cluster && IsMeant(from, *told)) {
@@ -116,6 +121,7 @@ void FirstStart::OnAnswer(Other& from, std::string_view bytes) {
 // An earlier answer stays valid: a cluster that has begun is still there while its members are down.
 void FirstStart::OnMissed(Other& other, const Status& why) {
   ++other.missed;
+  other.pauses = true;
   if (other.standing.kind == Standing::Kind::kUnknown) other.standing.why = why.message();
   // Waiting does not mend this one, so it is told at once.
   if (why.code() == StatusCode::kUnauthenticated && !std::exchange(other.refused, true)) {

@@ -69,6 +69,7 @@ class FirstStart {
     bool listed = false;                  // in --initial-cluster; otherwise it has dialled
     size_t missed = 0;                    // addresses that gave no answer
     std::optional<ClusterId> meant = {};  // its cluster, once IsMeant has said so
+    bool pauses = false;                  // between a miss and the next question
     // Of its last answer.
     std::optional<ClusterId> cluster = {};
     Standing standing = {};

@@ -132,6 +132,15 @@ TEST(FirstStartSim, AMajorityWaitsIfAllAreNeeded) {
   EXPECT_TRUE(trio.Until(seconds(60), [&] { return trio.Leader() && trio.AllWhole(); }));
 }
 
+TEST(FirstStartSim, TheLastFounderEndsThePausesOfTheOthers) {
+  Beginners trio(1, /*needs_all=*/true);
+  trio.Start(0);
+  trio.Start(1);
+  trio.RunFor(milliseconds(10));
+  trio.Start(2);
+  EXPECT_TRUE(trio.Until(milliseconds(180), [&] { return trio.member(0) && trio.member(1); }));
+}
+
 TEST(FirstStartSim, ThreeThatStartAtAboutTheSameTimeBegin) {
   for (uint64_t seed = 1; seed < 20; ++seed) {
     Beginners trio(seed);

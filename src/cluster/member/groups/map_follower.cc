@@ -17,15 +17,18 @@ namespace {
 
 // A member publishes its versions only after it has confirmed its catalog.
 constexpr env::Duration kLongestConfirmPause = env::milliseconds(100);
+// A member that never publishes must not keep stores from being made.
+constexpr env::Duration kLongestWaitForVoter = env::seconds(3);
 
 }  // namespace
 
-MapFollower::MapFollower(env::Env env, const MemberOptions& options,
+MapFollower::MapFollower(env::Env env, const MemberOptions& options, ConnectedSince connected_since,
                          std::function<void()> on_change)
     : executor_(env.executor),
       files_(env.files),
       options_(options),
       folder_(GroupsFolder(options.store_folder)),
+      connected_since_(std::move(connected_since)),
       on_change_(std::move(on_change)),
       write_(executor_, [this] { MaybeWrite(); }) {}
 
@@ -63,6 +66,16 @@ void MapFollower::Follow(GroupMember* first) {
 
 GroupMember* MapFollower::first() const {
   return first_ != nullptr && first_->replica().health().ok() ? first_ : nullptr;
+}
+
+bool MapFollower::AwaitsVoter() const {
+  const env::Time now = executor_.Now();
+  return std::ranges::any_of(first_->cluster().Members(), [&](const membership::Member& member) {
+    if (member.is_learner || member.joining || member.is_witness) return false;
+    if (first_->versions().HasPublished(member.id)) return false;
+    const std::optional<env::Time> since = connected_since_(member.id);
+    return since && now - *since < kLongestWaitForVoter;
+  });
 }
 
 uint64_t MapFollower::AppliedVersion() const {

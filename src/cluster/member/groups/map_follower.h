@@ -11,6 +11,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,9 +31,11 @@ class MapFollower {
  public:
   using Done = absl::AnyInvocable<void(const Status&)>;
   using Changed = absl::AnyInvocable<void(Result<placement::StoreRecord>)>;
+  using ConnectedSince = std::function<std::optional<env::Time>(NodeId)>;
 
   // `options` outlives it, and the tasks of `env` end with it. `on_change` runs when catalog() has changed.
-  MapFollower(env::Env env, const MemberOptions& options, std::function<void()> on_change);
+  MapFollower(env::Env env, const MemberOptions& options, ConnectedSince connected_since,
+              std::function<void()> on_change);
   // Reads the catalog. Call it before the first group can end the rejoin request of `log`.
   Status Load(const MemberLog& log);
 
@@ -40,6 +43,9 @@ class MapFollower {
   void Follow(GroupMember* first);
   // Null unless it is open and works.
   GroupMember* first() const;
+  // A voter has just connected, and will soon have published its versions. A store that is made
+  // before that gets no copy on it. first() must not be null.
+  bool AwaitsVoter() const;
 
   const placement::StoreMap& map() const { return catalog_.map; }
   // As placement::ZoneOf, for all who choose members. It may be empty.
@@ -74,6 +80,7 @@ class MapFollower {
   env::FileSystem& files_;
   const MemberOptions& options_;
   const std::string folder_;
+  const ConnectedSince connected_since_;
   const std::function<void()> on_change_;
   std::function<std::string(NodeId)> zone_of_;
   GroupMember* first_ = nullptr;

@@ -23,6 +23,8 @@ using placement::kMaxStores;
 // For a planned front end. Once a user has a name, it can no longer be reserved.
 constexpr std::string_view kFilesStore = "files";
 
+constexpr env::Duration kPublishPoll = env::milliseconds(10);
+
 Status TooManyStores() {
   return {StatusCode::kResourceExhausted, "a cluster can have at most " +
                                               std::to_string(kMaxStores) +
@@ -87,7 +89,22 @@ void StoreAdmin::Propose(MapCommand command, env::Time deadline, Done done) {
 }
 
 void StoreAdmin::Create(NewStore store, env::Time deadline, Done done) {
-  Submit(deadline, std::move(done), [this, store = std::move(store)] { return CommandFor(store); });
+  const auto waits = std::make_shared<bool>(false);
+  auto make = [this, store, waits]() -> Result<MapCommand> {
+    *waits = store.where.members.empty() && map_.AwaitsVoter();
+    if (!*waits) return CommandFor(store);
+    return Status(StatusCode::kUnavailable, "a member has not finished joining; try again");
+  };
+  Done repeat = [this, kept = std::move(store), deadline, waits,
+                 then = std::move(done)](Result<StoreRecord> record) mutable {
+    const env::Time again = home_.Now() + kPublishPoll;
+    if (!*waits || again >= deadline) return then(std::move(record));
+    home_.Schedule(again,
+                   [this, same = std::move(kept), deadline, last = std::move(then)]() mutable {
+                     Create(std::move(same), deadline, std::move(last));
+                   });
+  };
+  Submit(deadline, std::move(repeat), std::move(make));
 }
 
 Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
