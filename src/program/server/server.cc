@@ -37,6 +37,7 @@
 #include "src/operations/users/strangers_service.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/hand_over.h"
+#include "src/program/server/stranded_copies.h"
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/frontend/service.h"
@@ -223,6 +224,7 @@ class ServerImpl final : public Server {
   std::optional<env::Timer> publish_timer_;
   bool publish_failed_ = false;
   bool stopping_ = false;
+  std::optional<StrandedCopies> stranded_;
   std::optional<HandOver> hand_over_;
 };
 
@@ -458,8 +460,10 @@ void ServerImpl::Stop(env::Task done) {
   stopped_ = std::move(done);
   if (host_->lost_first_group()) return OnStopped();
   stop_timer_.After(kLongestStop, [this] { SyncLog(); });
-  env::Dispatch(env_.executor, host_->executor(),
-                [this] { running_->Stop(kShutdownGrace, [this] { HandOverAndStop(); }); });
+  env::Dispatch(env_.executor, host_->executor(), [this] {
+    stranded_.emplace(*host_);
+    running_->Stop(kShutdownGrace, [this] { HandOverAndStop(); });
+  });
 }
 
 // Leadership is handed over while the client port still works.
