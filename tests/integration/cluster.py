@@ -228,6 +228,16 @@ class Lines:
         return status
 
 
+def stores_can_spare_one(member):
+    """Two founders may make a service's store before the third has come. It needs both until a move has ended."""
+    metrics = member.metrics()
+
+    def of_copies(name):
+        return [value for key, value in metrics.items() if key.startswith(name + "{")]
+    return (sum(of_copies("cairn_copy_serves")) == metrics.get("cairn_stores", 0) and
+            all(voters >= 3 for voters in of_copies("cairn_copy_voters")))
+
+
 class Cluster(local_cluster.Cluster):
     """Members on free ports, and the ways in which tests talk to them. For `production`, see production.py."""
 
@@ -260,10 +270,14 @@ class Cluster(local_cluster.Cluster):
         return self
 
     def start(self):
+        is_new = not any(member.data_dir.exists() for member in self.members)
         super().start()
         # Members serve before all of them know each other's names.
         for member in self.members:
             wait_for(lambda m=member: self.all_published(m), f"{member.name} knows all by name", explain=self.logs)
+        if is_new and len(self.members) >= 3:
+            wait_for(lambda: all(map(stores_can_spare_one, self.members)), "each store has three voters",
+                     explain=self.logs)
         if self.production and not self.has_users:
             self.require_users()
 

@@ -47,12 +47,6 @@ def connect(*addresses, **options):
         client.close()
 
 
-def working_copies(cluster):
-    stores = json.loads(cluster.cairn("status", "--json").stdout or "{}").get("stores", [])
-    return sum(copy["state"] in ("leader", "follower") and not store["moving"]
-               for store in stores if store["name"] == "zookeeper" for copy in store["copies"])
-
-
 class ZooKeeper(unittest.TestCase):
     def test_a_lock_outlives_its_member_and_a_crash_of_all(self):
         cluster = Cluster(production=True)
@@ -63,8 +57,6 @@ class ZooKeeper(unittest.TestCase):
                 self.assertTrue(holder.Lock("/lock", "holder").acquire(timeout=PATIENCE_S))
                 lock = rival.Lock("/lock", "rival")
 
-                # Two founders may have made the store before the third came.
-                wait_for(lambda: working_copies(cluster) == 3, "the store can spare a member", explain=cluster.logs)
                 cluster.members[0].kill()
                 holder.retry(holder.set, "/lock", b"written")
                 self.assertEqual(rival.retry(rival.get, "/lock")[0], b"written")

@@ -21,6 +21,12 @@ size_t WatchesOf(member::StoreCopy& copy) {
   return has_keys ? member::KeyStoreCopy::Of(copy).watch_hub().stats().watches : 0;
 }
 
+// A joint configuration needs both majorities, so its smaller half says how many may fail.
+size_t VotersOf(const raft::ConfState& conf) {
+  const size_t outgoing = conf.voters_outgoing.size();
+  return outgoing == 0 ? conf.voters.size() : std::min(outgoing, conf.voters.size());
+}
+
 // A few metrics for each copy of a named store, on the page of the default store. So one scrape of
 // a member covers them all. Each loop adds those of its own copies.
 void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId)>& quota_of,
@@ -51,6 +57,8 @@ void AddStoreMetrics(member::HostView& host, const std::function<int64_t(GroupId
       [](const Copy& c) { return c.group.replica().leader() != kNobody; });
   add("cairn_copy_is_leader", "1: this member leads the store",
       [self](const Copy& c) { return c.group.replica().leader() == self; });
+  add("cairn_copy_voters", "Voters of the store; during a change, the smaller of both numbers",
+      [](const Copy& c) { return VotersOf(c.group.replica().status().conf); });
   add("cairn_copy_applied_index", "Index of the last entry applied",
       [](const Copy& c) { return c.group.store().applied().index.value; });
   for (const Copy& c : copies) {
