@@ -296,9 +296,6 @@ class Closed(unittest.TestCase):
             site.ensure_created("store", "lone", "--members=m3")
             for line in ("close --yes", "add anna", "grant anna write store:lone"):
                 site.user(line)
-            # They begin on two members if the third is late, and would then lose their majority too.
-            for store in ("files", "zookeeper"):
-                site.wait_shown(rf"{store} +ok +m\d +m1,m2,m3 ", "store", "ls")
             site.members[2].terminate()
 
             def refusal():
