@@ -22,7 +22,8 @@ struct Link {
 // Each call begins when the one before has succeeded.
 using Chain = std::vector<Link>;
 
-inline constexpr size_t kMostCallsAtOnce = 128;
+// Each change of a user waits for all stores, on the loop of the default store. More would stall it.
+inline constexpr size_t kMostCallsAtOnce = 32;
 // A member computes one hash at a time. More would only wait there, until they time out.
 inline constexpr size_t kMostHashesAtOnce = 2;
 

@@ -130,7 +130,7 @@ keys: {key1: {secret-env: SECRET}, key2: {secret-env: SECRET}}
     if (step.after != After::kPrevious) shape += step.after == After::kAll ? '|' : ' ';
     shape += step.text.empty() ? '-' : step.text[0];
   }
-  EXPECT_EQ(shape, "|c|c c|cg- c|g g g|cc|-|ce c|c c");
+  EXPECT_EQ(shape, "|c|c c|g g|cg- c|g|cc|-|ce c|c c");
 }
 
 TEST_F(ApplyPlanTest, ADeclaredKeyCannotTakeTheIdOfAnother) {

@@ -32,6 +32,9 @@ class UsersPlanner {
       if (!facts_.permissions_of_role.contains(role.name))
         plan_.Add(role, "create the role " + role.name, AuthCall{"RoleAdd", {role.name}});
     }
+    // A grant may narrow a right, and a new holder of the role must not get the wider one.
+    plan_.BeginStage();
+    for (const Role& role : all_.roles) PlanPermissions(role, role.name);
     plan_.BeginStage();
     for (const User& user : all_.users) {
       plan_.BeginChain();
@@ -39,7 +42,6 @@ class UsersPlanner {
     }
     // A user's own role gets permissions only once the user has it: see PlanOwnRole.
     plan_.BeginStage();
-    for (const Role& role : all_.roles) PlanPermissions(role, role.name);
     for (const User& user : all_.users) PlanPermissions(user, users::OwnRole(user.name));
     for (const Key& key : all_.keys) {
       if (Status s = CheckUserOf(key); !s.ok()) return s;
