@@ -18,7 +18,7 @@ constexpr size_t kSmallBatchBytes = 64 << 10;
 constexpr size_t kLargeBatchBytes = 256 << 10;
 constexpr size_t kLittlePendingBytes = 512 << 10;
 constexpr env::Duration kHandshakesPerTurn = env::milliseconds(2);
-// How long the rest of a closed connection may take to be sent.
+// How long the rest of a closed connection may take to be sent, for each small batch in it.
 constexpr env::Duration kClosingTimeout = env::seconds(30);
 // How long a refused client may take to read the alert, and how many of them may do so.
 constexpr env::Duration kAlertTimeout = env::seconds(1);
@@ -455,7 +455,8 @@ void Connection::Close() {
   }
   more_ = false;
   UpdateReading();
-  const env::Duration timeout = refused_ ? kAlertTimeout : kClosingTimeout;
+  const auto batches = std::max(1, static_cast<int>(pending_.size() / kSmallBatchBytes));
+  const env::Duration timeout = refused_ ? kAlertTimeout : batches * kClosingTimeout;
   timer_.After(timeout, [this] {
     stream_.reset();
     shared_.RequestBurial();
