@@ -161,7 +161,7 @@ void Workers::Cut(env::sim::Host& host) {
 // Also a reducer's copy of its ranges.
 void Workers::DamageMapFile(env::sim::Disk& disk) {
   for (const std::string& path : disk.Paths()) {
-    const bool fetched = path.ends_with("/fetched");
+    const bool fetched = path.ends_with("-fetched");
     const uint64_t bytes = disk.FileBytes(path);
     if (!fetched && path.find("/map-") == std::string::npos) continue;
     if (bytes == 0 || random_.Chance(0.5)) continue;

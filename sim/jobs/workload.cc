@@ -67,11 +67,12 @@ Settings SettingsOf(const RunOptions& options) {
 class JobsRun final : public bucket::StoreRun {
  public:
   JobsRun(const RunOptions& options, const Settings& settings)
-      : StoreRun(options, settings.store,
-                 {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
-                  "faults of workers", "jobs", "jobs that skipped", "killed jobs",
-                  "refused reports", "repeated maps", "repeated reduces", "machine failures",
-                  "shipped files", "attempts without room", "evictions", "preemptions"}),
+      : StoreRun(
+            options, settings.store,
+            {"changed inputs", "damaged map files", "failed jobs", "faults of leaders",
+             "faults of workers", "jobs", "jobs that skipped", "killed jobs", "refused reports",
+             "repeated maps", "repeated reduces", "machine failures", "shipped files",
+             "kept sandboxes", "attempts without room", "evictions", "preemptions"}),
         settings_(settings),
         shared_{options, violations_, counts_, settings.buffers},
         workers_(world_, shared_, settings.workers, std::bind_front(&JobsRun::Leader, this)) {

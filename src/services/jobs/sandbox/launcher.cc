@@ -14,6 +14,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "src/base/mutation.h"
@@ -150,8 +151,14 @@ std::optional<ChildOptions> DecodeLaunch(const LauncherMessage& message) {
 
 // Returns its status as a shell does. Meanwhile it reaps the orphans, as a first process must.
 Result<int> RunLaunched(LauncherMessage message) {
-  const std::optional<ChildOptions> options = DecodeLaunch(message);
+  std::optional<ChildOptions> options = DecodeLaunch(message);
   if (!options) return Status(StatusCode::kInternal, "its pipes have not reached the sandbox");
+  // Until its first exec, the child's /proc/self/exe is the worker's binary, on a writable mount. A
+  // job that named it as its interpreter could change its mode. So a program of the system comes first.
+  options->argv.front() = std::exchange(options->program, "/usr/bin/nice");
+  options->argv.insert(options->argv.begin(), {"nice", "-n0", "--"});
+  // In a group's leader, `setsid` would fork and end at once.
+  options->own_group = false;
   const auto child = env::posix::Child::Start(*options);
   if (!child.ok()) return child.status();
   message.descriptors.clear();
@@ -191,10 +198,12 @@ int RunLauncher() {
     KillAllOthers();
     std::string reply;
     WireWriter out(&reply);
-    out.U8(leftovers.Clear() ? 1 : 0);
+    const bool clean = leftovers.Clear();
+    out.U8(clean ? 1 : 0);
     out.U32(status.ok() ? *status : 0);
     out.String(status.status().message());
-    if (SendMessage(kSocketDescriptor, reply) != 0) break;
+    // Its leftovers would count against the memory of the attempt's other programs.
+    if (SendMessage(kSocketDescriptor, reply) != 0 || !clean) break;
   }
   return 0;
 }

@@ -71,7 +71,6 @@ class Sandbox::LimitedCell final : public Cell {
     if (!sandbox_.bubblewrap_) return StartAsChild(Subordinate(std::move(child)));
     const Result<KeptSandbox*> kept = SandboxFor(folders);
     if (!kept.ok()) return kept.status();
-    child.argv.front() = child.program;
     if (Status s = (*kept)->launcher->Launch(child); !s.ok()) return s;
     return std::unique_ptr<StartedProgram>(std::make_unique<LaunchedProgram>(**kept));
   }

@@ -97,6 +97,17 @@ TEST_F(KeptSandboxTest, TheNextProgramFindsNoProcessAndNoFile) {
   EXPECT_NE(Run(kOwnId), first_id);
 }
 
+TEST_F(KeptSandboxTest, NoProgramRunsTheBinaryOfTheWorker) {
+  spec_.reducer = {Step::Kind::kProgram, "itself", {"/proc/self/exe", "--help"}};
+  const auto program = programs_->Start(Role::kReducer, progress_);
+  ASSERT_EQ(program.status(), OkStatus());
+  EXPECT_THAT(Finish(**program), HasSubstr("niceness"));
+}
+
+TEST_F(KeptSandboxTest, AProgramMayBeginASession) {
+  EXPECT_THAT(Run("exec setsid sh -c 'exit 7'"), HasSubstr("status 7"));
+}
+
 TEST_F(KeptSandboxTest, OtherLeftoversEndTheSandbox) {
   for (const char* script : {"ipcmk -S 1", "ipcmk -M 4096", "ipcmk -Q", "chmod 500 /tmp",
                              "chmod 0 /dev/pts/ptmx", "prlimit --pid 1 --nofile=77",
