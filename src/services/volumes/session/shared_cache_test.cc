@@ -13,13 +13,13 @@ class SharedCaches : public testing::Test {
  protected:
   // The member has found the offered tip in the past of `commit`, or has not.
   static void Answer(SharedCache& cache, Commit commit, bool covers,
-                     std::initializer_list<uint64_t> changed = {}, uint64_t blocks = 1000) {
+                     std::initializer_list<uint64_t> changed = {}, uint64_t blocks = 300) {
     cache.OnReply({.drop_all = true, .covers_shared = covers});
     for (const uint64_t block : changed) cache.NoteChange(block);
     cache.MoveTo({commit, blocks * kBlockBytes}, {}, /*newest=*/true);
   }
   static void Begin(SharedCache& cache, Commit commit, bool covers,
-                    std::initializer_list<uint64_t> changed = {}, uint64_t blocks = 1000) {
+                    std::initializer_list<uint64_t> changed = {}, uint64_t blocks = 300) {
     cache.Offer();
     Answer(cache, commit, covers, changed, blocks);
   }
@@ -72,6 +72,13 @@ TEST_F(SharedCaches, TheLoserOfARaceKeepsItsChangesApart) {
   EXPECT_EQ(Get(fork, 2), '-');
   EXPECT_FALSE(Put(fork, 3, 'x'));
   EXPECT_EQ(fork.Offer(), (Commit{6, 66}));
+}
+
+TEST_F(SharedCaches, ABlockThatWasCutOffDoesNotComeBack) {
+  Begin(new_, {6, 66}, true, {}, /*blocks=*/2);
+  Begin(new_, {7, 77}, true);
+  EXPECT_EQ(Get(new_, 1), 'a');
+  EXPECT_EQ(Get(new_, 2), '-');
 }
 
 TEST_F(SharedCaches, ACommitWithTooManyBlocksChangesThemAll) {
