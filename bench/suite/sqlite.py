@@ -9,12 +9,14 @@ import concurrent.futures
 import contextlib
 import functools
 import itertools
+import os
 import pathlib
 import random
 import sqlite3
 import statistics
 import time
 from typing import Callable, Sequence
+from unittest import mock
 
 from . import failover, goals, report, shapes, sqlite_peers
 from .alternating import TURN_S
@@ -178,7 +180,8 @@ def large(context: Context, cluster: Cluster) -> Figures:
     cluster.settle()
     cluster.kill()
     cluster.start()
-    opens = [[open_and_read(volume.link(), count) for volume, count in rows.items()] for _ in range(21)]
+    with mock.patch.dict(os.environ, CAIRN_SQLITE_SHARED_CACHE="0"):  # each open is cold
+        opens = [[open_and_read(volume.link(), count) for volume, count in rows.items()] for _ in range(21)]
     scan_s, scan_mb = big.shell(big.link(), "select sum(length(x)) from t")
     member_mb = max(member_mb, cluster.peak_rss_bytes() / 1e6)
     cluster.kill()

@@ -74,9 +74,9 @@ class SharedCache(unittest.TestCase):
 
 
 class EarlyTurns(unittest.TestCase):
-    def contend(self, name, work, enough):
+    def contend(self, name, work, enough, **settings):
         """Four writers repeat `work` until `enough` of their counters. Returns the link and the counters."""
-        link = volumes.create(CLUSTER, name)
+        link = volumes.write_link(volumes.create(CLUSTER, name), name, CLUSTER.members, **settings)
         shell(link, "create table n(x); insert into n values(0); create table seen(x unique)")
         with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(4) as pool:
             databases = [stack.enter_context(contextlib.closing(volumes.connect(link, check_same_thread=False)))
@@ -96,7 +96,7 @@ class EarlyTurns(unittest.TestCase):
             database.execute("update n set x = 0 where x < 0")
             with contextlib.suppress(sqlite3.IntegrityError):
                 database.execute("insert into seen values(?)", (i,))
-        link, _ = self.contend("lone", work, lambda told: told["early_turns"] >= 10)
+        link, _ = self.contend("lone", work, lambda told: told["early_turns"] >= 10, share_syncs="")
         self.assertEqual(shell(link, "select x from n", "select count(*) from seen", "pragma integrity_check"),
                          f"{len(added)}\n20\nok")
 
@@ -105,8 +105,12 @@ class EarlyTurns(unittest.TestCase):
             one(database, "update n set x = x + 1 returning x")
             database.executescript("begin immediate; update n set x = x + 1; commit;"
                                    "begin; update n set x = x + 1; commit")
-        link, told = self.contend("careful", work, lambda told: True)
+        link, told = self.contend("careful", work, lambda told: True, share_syncs="")
         self.assertEqual((shell(link, "select x from n"), told["early_turns"]), ("240", 0))
+
+    def test_by_default_no_statement_sees_such_a_row(self):
+        link, told = self.contend("plain", lambda database, _: database.execute("update n set x = x + 1"), bool)
+        self.assertEqual((shell(link, "select x from n"), told["early_turns"]), ("80", 0))
 
 
 if __name__ == "__main__":

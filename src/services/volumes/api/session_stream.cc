@@ -266,9 +266,9 @@ void SessionStream::OnApplied() {
   if (parts().store.applied().index < beginning_->grant->after)
     return api_->TellOfNextEntry(number_);
   holds_ = true;
+  early_turn_ = std::move(beginning_->grant->pending);
   NoteLife();
   told_ = heard_;
-  early_turn_ = std::move(beginning_->grant->pending);
   AnswerBegin(0);
 }
 
@@ -564,12 +564,14 @@ void SessionStream::KeepLock() {
 void SessionStream::NoteLife() {
   heard_ = parts().executor.Now();
   heard_at_ = head().commit.revision;
+  if (Reply turn; !early_turn_.empty() && Decode(early_turn_, &turn))
+    heard_at_ = std::max(heard_at_, turn.pending.commit.revision);
   api_->KeepTicking();
 }
 
 // After another commit, the program has left this stream, or its own commit would be refused.
 bool SessionStream::SeemsToWork() const {
-  return holds_ && heard_at_ == head().commit.revision &&
+  return holds_ && head().commit.revision <= heard_at_ &&
          parts().executor.Now() - heard_ < parts().times.lock_idle;
 }
 

@@ -133,7 +133,7 @@ class SessionStream final : public http::StreamHandler {
   bool is_new_ = true;          // the session may have got the lock on another stream
   env::Time heard_, told_;      // last from the program, and to the leader
   env::Time may_be_cut_until_;  // by the stop of the member that has passed it on
-  int64_t heard_at_ = 0;        // the head's revision at `heard_`
+  int64_t heard_at_ = 0;        // the head's revision at `heard_`, or that of a pending base
   uint64_t first_tag_ = 0;      // of this stream
   Ticket last_write_;           // of its newest request that needed the permission to write
   bool owes_report_ = false;    // to a new leader

@@ -98,13 +98,13 @@ Status ReadLinkSetting(const std::string& key, std::string_view value, LinkFile&
     link.insecure_skip_tls_verify = on.value_or(false);
     return on ? OkStatus() : Invalid(key + " is true or false");
   }
-  if (key == "obey-permissions")
+  if (key == "obey-permissions" || key == "share-syncs")
     return Invalid(key + " takes no value; remove the line to turn it off");
   if (key == "password") return Invalid("put the password into a file, and name it: password-file");
   return Invalid(Quoted(key) +
                  " is not a setting; there are endpoints, cacert, cert, key, "
-                 "insecure-skip-tls-verify, user, password-file, at, max-stale, timeout, cache and "
-                 "obey-permissions");
+                 "insecure-skip-tls-verify, user, password-file, at, max-stale, timeout, cache, "
+                 "share-syncs and obey-permissions");
 }
 
 Status ReadLinkEndpoints(std::string_view list, LinkFile& link) {
@@ -214,6 +214,7 @@ Result<LinkFile> ParseLink(std::string_view text) {
     if (Status s = ReadLinkEndpoints(settings["endpoints"], link); !s.ok()) return s;
   }
   link.obey_permissions = settings.contains("obey-permissions");
+  link.share_syncs = settings.contains("share-syncs");
   for (std::string_view line : Split(plain, '\n')) {
     line = Trim(line);
     if (line.starts_with(kWrittenAs)) link.written_as = LinkValue(line.substr(kWrittenAs.size()));
@@ -243,6 +244,7 @@ Result<std::string> FormatLink(const LinkFile& link) {
   if (link.max_stale != usual.max_stale) add("max-stale", DurationText(link.max_stale));
   if (link.timeout != usual.timeout) add("timeout", DurationText(link.timeout));
   if (link.cache != usual.cache) add("cache", std::to_string(link.cache));
+  if (link.share_syncs) text += "share-syncs:\n";
   if (link.obey_permissions) text += "obey-permissions:\n";
   if (!link.written_as.empty()) add(kWrittenAs.substr(0, kWrittenAs.size() - 1), link.written_as);
   const Result<LinkFile> again = ParseLink(text);

@@ -42,6 +42,8 @@ struct LinkFile {
   int64_t cache = 32 << 20;  // bytes
   // A program that may not write the link file only reads the volume. The line has no value.
   bool obey_permissions = false;
+  // A lone statement may build on commits that are not durable yet. The line has no value.
+  bool share_syncs = false;
   std::string written_as;  // its own path at that time, which reveals a copy; may be empty
 
   friend bool operator==(const LinkFile&, const LinkFile&) = default;

@@ -74,6 +74,7 @@ TEST(LinkFile, IsReadAsItWasWritten) {
   link.timeout = env::seconds(5);
   link.cache = 1 << 20;
   link.obey_permissions = true;
+  link.share_syncs = true;
   EXPECT_EQ(*ParseLink(*FormatLink(link)), link);
   link.user = "ann\nat: 2020-01-01T00:00Z";
   EXPECT_FALSE(FormatLink(link).ok());

@@ -161,7 +161,7 @@ Status Database::Begin() {
 Status Database::BeginWriting() {
   granted_.reset();
   session().BeginWriting(
-      nullptr, [this](const Status& s) { granted_ = s; }, ShowsNothingBeforeItsCommit());
+      nullptr, [this](const Status& s) { granted_ = s; }, MayTakeEarlyTurn());
   while (!granted_) {
     // The busy timeout is for other writers. A restart or an election must not use it up.
     if (!session().queued()) {
@@ -242,8 +242,10 @@ bool Database::WritesHere(std::string_view sql) const {
 }
 
 // SQLite gives a file no way to fail a ROLLBACK, or to take back a row. So only a statement that is a
-// whole transaction, and returns no rows, may read commits that can still be lost.
-bool Database::ShowsNothingBeforeItsCommit() const {
+// whole transaction, and returns no rows, may read commits that can still be lost. Even its error may
+// rest on a lost row, so the link file must allow that.
+bool Database::MayTakeEarlyTurn() const {
+  if (!waiting_->link().share_syncs) return false;
   const sqlite3_api_routines& api = host_.api;
   sqlite3* const connection = participant_.connection();
   if (api.get_autocommit(connection) == 0 || !participant_.IsAlone()) return false;

@@ -68,7 +68,7 @@ class Database final : public OpenFile {
   bool LocksForEver() const;
   std::string_view WritingStatement() const;
   bool WritesHere(std::string_view sql) const;
-  bool ShowsNothingBeforeItsCommit() const;
+  bool MayTakeEarlyTurn() const;
   void Confirm();
   void ShowLife();
 
