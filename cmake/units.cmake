@@ -52,7 +52,7 @@ endif()
 cairn_cold(backup backup_service console declare setup standby unit_accounts unit_imports unit_members unit_offline
   unit_pki unit_status)
 cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_config unit_etcd_commands
-  unit_etcd_files unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
+  unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools raft_proto)
 # The simulator spends its time in the code that it runs.
 cairn_cold(etcd_model jobs_testing raft_testing sim sim_checkers sim_mount_model sim_rights sim_zookeeper_checkers

@@ -41,9 +41,13 @@ FINDING_SEEDS = ROOT / "tests/hunt/mutation_seeds.txt"
 
 SCRIPT = "Scripts/ScriptTest.DoesAsWritten/"
 LEDGER = "src/objects/ledger/objects_ledger_test"
+MOUNT = "src/services/mount/client/mount_client_test"
 SHARDS = "src/services/sharding/state/sharding_state_test"
 STAMPS = "Machines.AWriteTakesItsTicketOnlyInItsTermAfterItsItemsAndForItsOwnKeys"
 TABLES = "src/store/mvcc/mvcc_tables_test"
+LOCAL_JOBS = "src/services/jobs/local/jobs_local_test"
+SANDBOX = "src/services/jobs/sandbox/jobs_sandbox_test"
+SESSIONS = "src/services/volumes/session/volumes_session_test"
 NEIGHBOURS = "src/replication/replica/replica_neighbours_test"
 
 
@@ -59,11 +63,19 @@ WITH_USERS = {
 # Mutations that a specific test finds and a random run hardly ever would: mutation -> binary, test.
 UNITS = {
     "busy-store-never-yields": (NEIGHBOURS, "FairTurnsTest.ABusyWriterKeepsTheLoopFullAndAQuietOneStaysQuick"),
+    "user-changes-fit-any-copy": ("src/store/auth/auth_test", "ChangedUsersTest.*"),
+    "user-changes-omit-removal": ("src/store/auth/auth_test", "ChangedUsersTest.*"),
     "busy-store-starves": (NEIGHBOURS, "FairTurnsTest.AQuietGroupWithWorkInEveryTurnStarvesNobody"),
     "conversion-published-early": (TABLES, "*FaultsTest*"),
     "found-manifest-not-synced": (TABLES, "*FaultsTest*"),
     "merge-drops-needed-tombstone": (TABLES, "TableFilesTest.*"),
     "reused-segment-unmasked": ("src/replication/wal/wal_test", "ReuseTest.*"),
+    "volumes-cut-stays-shared": (SESSIONS, "SharedCaches.*"),
+    "volumes-shared-block-too-new": (SESSIONS, "SharedCaches.*"),
+    "volumes-shared-chains-mixed": (SESSIONS, "SharedCaches.*"),
+    "volumes-tip-follows-by-revision": (SESSIONS, "SharedCaches.*"),
+    "volumes-torn-slot-served": (SESSIONS, "SharedCaches.*"),
+    "volumes-turn-lacks-earlier-change": ("src/services/volumes/api/volumes_api_test", "PendingCommitsTest.*"),
     "table-error-ends-run": (TABLES, "DamageTest.*"),
     "table-name-not-synced": (TABLES, "*FaultsTest*"),
     "table-removed-while-read": (TABLES, "TableFilesTest.*"),
@@ -74,6 +86,12 @@ UNITS = {
     "damage-mark-is-final": ("src/cluster/member/member_test", "PassingFailureTest.*"),
     "outage-taken-for-damage": ("src/cluster/member/member_test", "PassingFailureTest.*"),
     "certificate-without-its-ca": ("src/net/tls/tls_test", "TlsTest.ACertificateOfAnotherAuthorityIsRefused"),
+    "tls-batches-stay-large": ("src/net/tls/tls_test", "TlsSim.BatchesAreLargeOnlyWhileFewConnectionsHaveStalled"),
+    "tls-batch-hides-progress": ("src/net/tls/tls_test", "TlsSim.TheWriterSeesASlowReadersProgressWithinALargeBatch"),
+    "hashes-share-their-blocks": (
+        "src/services/s3/protocol/s3_protocol_test", "Hashes.APairEqualsItsTwoHashesAtEveryShiftAndCut"),
+    "cached-units-not-joined": (
+        "src/objects/disk/objects_disk_test", "DiskTest.NeighbouringUnitsOfAFragmentAreOneReadAlsoFromTheCache"),
     "change-answered-when-applied": (
         "src/replication/replica/replica_test", "MembershipTest.AChangeIsConfirmedByTheLeaderBeforeItIsAnswered"),
     "change-commits-before-its-undoing": script("membership_undo_together"),
@@ -84,6 +102,14 @@ UNITS = {
     "flush-in-two-steps": ("src/store/mvcc/mvcc_test", "*TwinTest.SameAnswersAcrossPowerCuts*"),
     "increment-over-compaction": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.ThereIsNoneBehindWhatIsCompacted*"),
     "increment-without-deletes": ("src/store/mvcc/mvcc_files_test", "*IncrementTest.WhoGetsItIsAsWhoGaveIt*"),
+    "jobs-changed-folder-reused": (LOCAL_JOBS, "OneSlotTest.AChangedFolderIsNotUsedAgain"),
+    "jobs-daemon-outlives-program": (SANDBOX, "KeptSandboxTest.TheNextProgramFindsNoProcessAndNoFile"),
+    "jobs-failed-map-removes-others": (LOCAL_JOBS, "SharedMapFileTest.AFailedMapRemovesOnlyItsOwnBytes"),
+    "jobs-folder-shared-with-daemon": (LOCAL_JOBS, "OneSlotTest.ADaemonDoesNotWriteIntoTheFolderOfTheNextMap"),
+    "jobs-share-a-sandbox": (
+        "src/services/jobs/worker/jobs_worker_test", "KeptProgramsTest.TheyServeOneJobWithOneLimit"),
+    "jobs-used-sandbox-kept": (SANDBOX, "KeptSandboxTest.OtherLeftoversEndTheSandbox"),
+    "jobs-variables-of-last-attempt": (LOCAL_JOBS, "OneSlotTest.EachMapHasItsOwnVariablesAndAnEmptyFolder"),
     "lease-after-transfer": script("lease_transfer"),
     "lease-forgotten-at-restart": script("lease_voters"),
     "lease-of-any-answer": script("lease_settings"),
@@ -91,8 +117,13 @@ UNITS = {
         "src/net/http/http_test", "Loops.ALateAnswerDoesNotReachTheNextConnectionWithTheSameNumber"),
     "loop-batches-out-of-order": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
     "loop-credit-lost": ("src/net/http/http_test", "Loops.StreamsArriveWholeAndInOrderWhileLoopsStall"),
-    "mount-read-overtakes-write": (
-        "src/services/mount/client/mount_client_test", "Mount.AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile"),
+    "mount-kernel-outlasts-lease": (MOUNT, "Scans.NoTimeoutOutlastsTheLease"),
+    "mount-prolonged-after-lease": (MOUNT, "Scans.LongTimeoutsAreDroppedWhenTheLeaseEnds"),
+    "mount-prolonged-name-forgotten": (MOUNT, "Scans.TheGateKnowsANameForAsLongAsTheKernel"),
+    "mount-read-overtakes-write": (MOUNT, "Mount.AWriteDropsPagesThatAnotherThreadMayHaveReadMeanwhile"),
+    "mount-records-go-before-items": (MOUNT, "Turns.AGrantThatOvertakesTheReleaseUndoesNoChange"),
+    "mount-release-without-its-item": (
+        "src/services/mount/machine/mount_machine_test", "MachineTest.AReleaseSharesTheFateOfItsItem"),
     "objects-copy-not-checked": (LEDGER, "LedgerTest.ACopyKeepsTheBytesUntilAPurgeHasBegun"),
     "objects-free-while-held": (LEDGER, "LedgerTest.AHeldExtentIsNeverQueued"),
     "one-branch-judged": (

@@ -168,8 +168,15 @@ inline constexpr MutationInfo kMutations[] = {
     {"deletion-not-resumed", "a crash leaves the remains of a deleted copy for ever"},
     // Fair turns.
     {"busy-store-never-yields", "a busy store takes long turns beside a quiet one"},
+    {"user-changes-fit-any-copy", "a store applies changes of users to any copy that it has"},
+    {"user-changes-omit-removal", "the changes that a store gets lack removed users and roles"},
     {"busy-store-starves", "a busy store sits out every turn in which a quiet one has work"},
     {"window-limits-rate", "a busy store's window is the same however long a commit takes"},
+    // Large bodies.
+    {"tls-batches-stay-large", "each stalled TLS connection keeps a large batch in memory"},
+    {"tls-batch-hides-progress", "a slow reader seems stalled until it has read a large batch"},
+    {"hashes-share-their-blocks", "the blocks of a chunk's SHA-256 begin where those of MD5 do"},
+    {"cached-units-not-joined", "each unit of a fragment is read from the page cache by itself"},
     // Apply.
     {"apply-depends-on-member", "the member that received a command applies it differently"},
 };
