@@ -36,6 +36,7 @@ Result<std::string> VersionApplier::Publish(Context& context, std::string_view b
   if (!cluster_.Find(published->member).has_value())
     return Status(StatusCode::kNotFound, Reason::kMemberNotFound, "member not found");
   version::Versions::Publish(context.txn(), published->member, published->speaks);
+  cluster_.Changed();  // the member may get copies of stores now
   return std::string();
 }
 

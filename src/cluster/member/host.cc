@@ -235,8 +235,13 @@ void Host::Publish() {
   std::shared_ptr<const std::string> exported;
   if (!others_.empty() && std::exchange(users_generation_, all.generation()) != all.generation())
     exported = std::make_shared<std::string>(all.Export());
-  context().TellAll(*this, [state = ReadCluster(), exported, closed = all.closed()](
-                               HostLoop& loop) { loop.SetCluster(state, exported.get(), closed); });
+  const std::shared_ptr<const ClusterState> state = ReadCluster();
+  // A late founder gets its copies at once, because a store with two cannot spare one.
+  if (runner_ && state->speaks.size() > cluster().speaks.size())
+    executor().Post([this] { jobs_.front().Poll(); });
+  context().TellAll(*this, [state, exported, closed = all.closed()](HostLoop& loop) {
+    loop.SetCluster(state, exported.get(), closed);
+  });
   if (!cluster().Removed(self())) return RefreshPeers();
   Report();
   context().TellIo(*this, [](HostIo& io) { io.OnRemoved("it has applied its own removal"); });

@@ -96,5 +96,19 @@ TEST(Founding, ButNotForEver) {
   EXPECT_EQ(trio.Store()->first.members.size(), 2u);
 }
 
+TEST(Founding, ALateFounderIsGivenItsCopiesAtOnce) {
+  for (int late = 1; late <= 3; ++late) {
+    Founders trio(1);
+    for (size_t i = 0; i < 2; ++i) trio.Run(i, /*hasty=*/true);
+    trio.Create();
+    ASSERT_TRUE(trio.Until([&] { return trio.StoreHasLeader(); }));
+    trio.RunFor(late * milliseconds(333));
+    trio.Run(2, /*hasty=*/true);
+    ASSERT_TRUE(trio.Until([&] { return trio.HasPublished(2); }));
+    EXPECT_TRUE(
+        trio.Until(milliseconds(100), [&] { return trio.Store()->wanted.members.size() == 3; }));
+  }
+}
+
 }  // namespace
 }  // namespace cairn::member::founding_sim_test
