@@ -20,6 +20,9 @@ constexpr env::Duration kSlowSync = env::milliseconds(5);
 // After a record with this many commands of several groups, the next one waits this long.
 constexpr size_t kCrowdCommands = 32;
 constexpr env::Duration kGather = env::milliseconds(1);
+// A short segment would leave a burst of writes little time to fill its successor. So that begins
+// early, but only after the syncs of a new member's start.
+constexpr env::Duration kFillAfterShort = env::seconds(1);
 
 bool IsEmpty(const Write& write) {
   return !write.hard_state && !write.reset && write.entries.empty();
@@ -212,11 +215,12 @@ void WalImpl::OnWritten(const Status& status, env::Duration took) {
   if (observer_) observer_(took);
   reader_.CloseBelow(segments_.first());
   segments_.Retire();
-  // A short segment leaves little time to fill its successor, so that begins in the first pause.
-  const bool pauses = !queue_.BatchWantsSync() && !queue_.WantsSync();
-  if (end_.offset() >= segments_.active().bytes / 4 || segments_.IsLeavingActive() ||
-      (segments_.IsActiveShort() && pauses)) {
+  if (end_.offset() >= segments_.active().bytes / 4 || segments_.IsLeavingActive()) {
     segments_.PrepareNext(/*at_once=*/false);
+  } else if (segments_.IsActiveShort() && !segments_.HasNext() && !fill_.waiting()) {
+    fill_.After(kFillAfterShort, [this] {
+      if (failed_.ok() && segments_.IsActiveShort()) segments_.PrepareNext(/*at_once=*/false);
+    });
   }
   if (queue_.BatchWantsSync() || groups_.HasWaitingCuts() || queue_.HasWaiting()) idle_.Arm();
   if (queue_.WantsSync()) turn_end_.Request();

@@ -117,6 +117,7 @@ class WalImpl final : public Wal {
   IdleTimer idle_;
   env::TurnTask turn_end_;
   env::Timer gathered_{env_.executor};
+  env::Timer fill_{env_.executor};  // of the short segment's successor
   // Declared last, so it is destroyed first: its work uses the rest.
   std::unique_ptr<env::Worker> checker_;
   std::unique_ptr<env::Worker> writer_;
