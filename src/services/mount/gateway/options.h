@@ -28,7 +28,7 @@ struct GatewayOptions {
 
   // A batch with no more data than this takes it along in its entry. That is one sync in place of
   // three. It ends when the file system has `max_inline_bytes` that the cleaner has not moved.
-  size_t inline_batch_bytes = 128 << 10;
+  size_t inline_batch_bytes = 256 << 10;
   uint64_t max_inline_bytes = 256 << 20;
 };
 
