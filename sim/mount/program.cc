@@ -46,6 +46,8 @@ Routine Program::Loop() {
     int error = 0;
     if (choice < (locked_file_.inode != nullptr ? 15 : habits_.locking)) {
       error = co_await LockOrUnlock(call);
+    } else if (choice < 25 && locked_file_.inode != nullptr) {
+      error = co_await Write(call, locked_file_);
     } else if (choice < 60 && file.inode != nullptr) {
       error = co_await Use(call, file);
     } else if (choice < 60) {

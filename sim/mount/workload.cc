@@ -30,6 +30,8 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-pin-ignored", "an unlinked file is deleted while it is open elsewhere"},
     {"mount-prune-forgets-older-snapshot", "a removed snapshot takes an older one's records along"},
     {"mount-read-overtakes-write", "a page that is read during a write keeps its old bytes"},
+    {"mount-records-go-before-items", "a grant that overtakes a release hides unsaved changes"},
+    {"mount-release-without-its-item", "a release is applied although its item was refused"},
     {"mount-replay-over-change", "a journal is replayed although its inodes have changed"},
     {"mount-revocation-not-resent", "a revocation is lost with its connection"},
     {"mount-revocation-waits-for-drop", "a release waits for the kernel to drop pages"},

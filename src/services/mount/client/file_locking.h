@@ -26,6 +26,10 @@ class FileLocking {
 
   // Whether the owner may have `fcntl` locks on the file.
   bool HasLocks(Ino ino, uint64_t owner) const { return owners_.contains({ino, owner, false}); }
+  bool HasLocks(Ino ino) const {
+    const auto first = owners_.lower_bound({ino, 0, false});
+    return first != owners_.end() && first->first.ino == ino;
+  }
   // These two work in the background. `waiter` is woken once the locks are gone.
   void DropOwner(Ino ino, uint64_t owner, CallId waiter);
   void DropHandle(Ino ino, HandleId handle);

@@ -32,6 +32,11 @@ class Journal {
   uint64_t settled() const { return settled_; }
   // The last item, or 0 if all are settled.
   uint64_t last_unsettled() const { return entries_.empty() ? 0 : last(); }
+  // As frames name this item, or 0 if it is settled.
+  uint64_t NumberInFrames(uint64_t number) const {
+    return number > settled_ ? number - before_session_ : 0;
+  }
+  bool IsOnItsWay(uint64_t number) const { return settled_ < number && number <= sent_; }
   bool WasLost(uint64_t number) const;
   // The inodes that unconfirmed items change.
   std::set<Ino> Unconfirmed() const;

@@ -73,7 +73,7 @@ CachedLock* LockCache::Oldest(LockRing& ring) {
 
 void LockCache::EraseIfUnused(CachedLock& lock) {
   if (lock.mode == LockMode::kNone && lock.step == CachedLock::Step::kOpen && lock.holders == 0 &&
-      !waiters_.contains(lock.id)) {
+      !lock.keeps_records && !waiters_.contains(lock.id)) {
     locks_.erase(LockId(lock.id));
   }
 }
@@ -116,6 +116,7 @@ bool LockCache::Hold(Call& call, LockId id, LockMode mode) {
   }
   call.keeps_below = MUTATION("mount-locks-out-of-order") ? LockId{Ino(UINT64_MAX)} : id;
   waiters_[id].push_back({call.id, mode});
+  RequestBothParts(id.ino);
   RequestLock(lock, mode);
   return false;
 }
@@ -137,6 +138,8 @@ void LockCache::LetGo(Call& call) {
     if (exclusive) --lock->exclusive_holders;
     if (lock->step == CachedLock::Step::kClosing) {
       Advance(*lock);
+    } else if (lock->awaits_unlock && !events_.HasFileLocks(lock->id.ino)) {
+      EndLingering(*lock);
     } else {
       EraseIfUnused(*lock);
     }
@@ -182,6 +185,15 @@ void LockCache::RequestLock(CachedLock& lock, LockMode mode) {
   ++context_.stats.lock_requests;
 }
 
+// Programs that take turns at writing under a file lock need both locks, so one commit asks for both.
+// The content comes first, so that its holder has that revocation when it gives the file locks up.
+void LockCache::RequestBothParts(Ino ino) {
+  const CachedLock* content = Find({ino});
+  if (content == nullptr || !content->changed_before || !content->locked_before) return;
+  AskAhead({ino}, LockMode::kExclusive);
+  AskAhead({ino, LockPart::kFileLocks}, LockMode::kExclusive);
+}
+
 void LockCache::RequestForWaiters(CachedLock& lock) {
   const auto it = waiters_.find(lock.id);
   if (it == waiters_.end()) return;
@@ -209,6 +221,7 @@ void LockCache::OnGranted(const wire::Granted& granted) {
   } else {
     lock.mode = std::max(lock.mode, granted.mode);
     lock.grant = granted.grant;
+    lock.keeps_records = false;
     if (lock.wanted <= lock.mode) lock.wanted = LockMode::kNone;
     if (lock.step == CachedLock::Step::kDropping) lock.step = CachedLock::Step::kOpen;
     Touch(lock);
@@ -228,6 +241,11 @@ void LockCache::OnGranted(const wire::Granted& granted) {
 
 // ---- Releases ----
 
+// A companion is not revoked, so it waits for its items, and its directory must not go before it.
+bool LockCache::MayReleaseEarly(const CachedLock& lock) const {
+  return lock.revoked && !companions_.contains(lock.id) && wire::HasSeventhFormat(link_.space());
+}
+
 void LockCache::OnRevoke(const wire::Revoke& revoke) {
   ++context_.stats.revocations;
   CachedLock& lock = Get(revoke.id);
@@ -236,7 +254,9 @@ void LockCache::OnRevoke(const wire::Revoke& revoke) {
   lock.revoked = lock.contended = true;
   if (lock.step == CachedLock::Step::kDropping) return;
   if (lock.step == CachedLock::Step::kOpen && lock.mode <= revoke.keep) return Release(lock);
-  if (lock.last_item > journal_.settled()) journal_.SendSoon();
+  const bool may_be_waiting = lock.step == CachedLock::Step::kClosing;
+  if (lock.last_item > journal_.settled() && (may_be_waiting || !MayReleaseEarly(lock)))
+    journal_.SendSoon();
   if (lock.step != CachedLock::Step::kOpen) {
     lock.keep = std::min(lock.keep, revoke.keep);
     return;
@@ -263,12 +283,19 @@ void LockCache::CloseCompanion(const CachedLock& directory) {
 }
 
 void LockCache::Linger(CachedLock& lock, env::Time deadline) {
-  const env::Time now = context_.executor.Now(), used = lock.holders > 0 ? now : lock.used;
+  // A writer that waits in `close` or `fsync` is not idle.
+  const bool saving = lock.changed_before && journal_.IsOnItsWay(lock.last_item);
+  if (saving) awaiting_item_.emplace(lock.last_item, lock.id);
+  const env::Time now = context_.executor.Now(),
+                  used = lock.holders > 0 || saving ? now : lock.used;
   const env::Duration rest =
       std::min(deadline, used + HoldFactor(lock) * context_.options.hold_gap) - now;
   if (rest <= env::Duration(0)) {
-    CloseCompanion(lock);
-    return Close(lock, lock.keep);
+    // In the middle of a busy program's turn, the other mount would only find the file locked.
+    const bool in_turn = lock.id.part == LockPart::kFileLocks && now >= deadline &&
+                         events_.HasFileLocks(lock.id.ino);
+    if (!in_turn || std::exchange(lock.awaits_unlock, true)) return EndLingering(lock);
+    return Linger(lock, now + context_.options.hold);
   }
   context_.After(rest, [this, id = lock.id, deadline] {
     CachedLock* later = Lookup(id);
@@ -276,8 +303,20 @@ void LockCache::Linger(CachedLock& lock, env::Time deadline) {
   });
 }
 
+void LockCache::EndLingering(CachedLock& lock) {
+  CloseCompanion(lock);
+  // The file locks say that this mount's turn is over, so the content need not linger either.
+  if (lock.id.part == LockPart::kFileLocks && !events_.HasFileLocks(lock.id.ino)) {
+    CachedLock* content = Lookup({lock.id.ino});
+    if (content != nullptr && content->step == CachedLock::Step::kLingering)
+      Close(*content, content->keep);
+  }
+  Close(lock, lock.keep);
+}
+
 void LockCache::Close(CachedLock& lock, LockMode keep) {
   Unlink(lock);
+  lock.awaits_unlock = false;
   lock.keep = keep;
   lock.step = CachedLock::Step::kClosing;
   Advance(lock);
@@ -285,9 +324,10 @@ void LockCache::Close(CachedLock& lock, LockMode keep) {
 
 void LockCache::Advance(CachedLock& lock) {
   if ((lock.keep == LockMode::kShared ? lock.exclusive_holders : lock.holders) > 0) return;
-  if (lock.last_item > journal_.settled() && !MUTATION("mount-early-release")) {
+  const bool unsettled = lock.last_item > journal_.settled();
+  if (unsettled) awaiting_item_.emplace(lock.last_item, lock.id);
+  if (unsettled && !MayReleaseEarly(lock)) {
     if (lock.revoked) journal_.SendSoon();
-    awaiting_item_.emplace(lock.last_item, lock.id);
     return;
   }
   const Ino ino = lock.id.ino;
@@ -305,7 +345,11 @@ void LockCache::Advance(CachedLock& lock) {
   }
   if (!lost) return Release(lock);
   lock.changed_before = std::exchange(lock.changed, false) && lock.revoked;
+  if (CachedLock* content = lock.id.part == LockPart::kFileLocks ? Lookup({ino}) : nullptr)
+    content->locked_before = lock.changed_before;
   lock.step = CachedLock::Step::kDropping;
+  lock.keeps_records = unsettled && !MUTATION("mount-records-go-before-items");
+  if (!lock.keeps_records) events_.ForgetRecords(lock.id);
   events_.OnLost(lock.id, [this, id = lock.id, drop = lock.drop = ++last_drop_] {
     CachedLock* later = Lookup(id);
     if (later != nullptr && later->step == CachedLock::Step::kDropping && later->drop == drop)
@@ -314,12 +358,24 @@ void LockCache::Advance(CachedLock& lock) {
 }
 
 void LockCache::Release(CachedLock& lock) {
-  if (!context_.snapshot_inodes.IsFrozen(lock.id.ino))
+  if (context_.snapshot_inodes.IsFrozen(lock.id.ino)) {
+    // The cluster knows nothing of this lock.
+  } else if (lock.last_item > journal_.settled() && wire::HasSeventhFormat(link_.space()) &&
+             !MUTATION("mount-early-release")) {
+    early_releases_.push_back({lock.id, lock.grant, lock.mode});
+    last_released_item_ = std::max(last_released_item_, lock.last_item);
+  } else {
     releases_.push_back({lock.id, lock.grant, lock.mode});
+  }
   if (const auto companion = companions_.extract(lock.id);
       companion && lock.revoked && offers_.size() < wire::kMaxLocksPerFrame)
     offers_.emplace_back(lock.id.ino, companion.mapped());
-  if (lock.revoked) {
+  const CachedLock* content = lock.id.part == LockPart::kFileLocks ? Find({lock.id.ino}) : nullptr;
+  if (lock.revoked && content != nullptr && content->revoked &&
+      content->step == CachedLock::Step::kDropping) {
+    // That release follows in a moment, and takes this one along.
+    context_.After(context_.options.hold, [this] { send_batches_.Request(); });
+  } else if (lock.revoked) {
     send_batches_.Request();
   } else if (releases_.size() == 1) {
     context_.After(kIdleReleaseDelay, [this] { send_batches_.Request(); });
@@ -328,6 +384,7 @@ void LockCache::Release(CachedLock& lock) {
   lock.revoked = false;
   Touch(lock);
   RequestForWaiters(lock);
+  if (waiters_.contains({lock.id.ino, LockPart::kFileLocks})) RequestBothParts(lock.id.ino);
   EraseIfUnused(lock);
 }
 
@@ -335,7 +392,11 @@ void LockCache::OnSettled() {
   while (!awaiting_item_.empty() && awaiting_item_.begin()->first <= journal_.settled()) {
     CachedLock* lock = Lookup(awaiting_item_.begin()->second);
     awaiting_item_.erase(awaiting_item_.begin());
-    if (lock != nullptr && lock->step == CachedLock::Step::kClosing) Advance(*lock);
+    if (lock == nullptr) continue;
+    if (lock->step == CachedLock::Step::kLingering) Touch(*lock);
+    if (lock->last_item <= journal_.settled() && std::exchange(lock->keeps_records, false))
+      events_.ForgetRecords(lock->id);
+    lock->step == CachedLock::Step::kClosing ? Advance(*lock) : EraseIfUnused(*lock);
   }
 }
 
@@ -349,13 +410,19 @@ void LockCache::SendBatches() {
     }
     all.clear();
   };
-  in_frames(releases_, [this](auto locks) {
+  const auto release = [this](auto locks, uint64_t after) {
     link_.Ask<wire::Released>(
-        wire::Release{.locks = std::move(locks), .offers = std::exchange(offers_, {})},
+        wire::Release{
+            .locks = std::move(locks), .offers = std::exchange(offers_, {}), .after = after},
         [](auto&...) {});
-  });
+  };
+  const uint64_t after = journal_.NumberInFrames(std::exchange(last_released_item_, 0));
+  in_frames(releases_, [&](auto locks) { release(std::move(locks), 0); });
+  in_frames(early_releases_, [&](auto locks) { release(std::move(locks), after); });
   in_frames(lock_requests_,
             [this](auto locks) { link_.Send(wire::LockRequest{std::move(locks)}); });
+  // The gateway proposes items at once, so they leave last.
+  if (after != 0) journal_.SendSoon();
 }
 
 void LockCache::GiveUp(LockId id) {
@@ -422,7 +489,7 @@ void LockCache::OnSessionEnded() {
   for (auto& [id, lock] : locks_) {
     CHECK_EQ(lock.holders, 0u);
     Unlink(lock);
-    if (lock.mode >= LockMode::kShared) lost.push_back(id);
+    if (lock.mode >= LockMode::kShared || lock.keeps_records) lost.push_back(id);
   }
   locks_.clear();
   waiters_.clear();
@@ -430,10 +497,14 @@ void LockCache::OnSessionEnded() {
   lock_requests_.clear();
   inspections_.clear();
   releases_.clear();
+  early_releases_.clear();
   companions_.clear();
   offers_.clear();
   std::sort(lost.begin(), lost.end());
-  for (const LockId id : lost) events_.OnLost(id, [] {});
+  for (const LockId id : lost) {
+    events_.ForgetRecords(id);
+    events_.OnLost(id, [] {});
+  }
 }
 
 }  // namespace cairn::mount

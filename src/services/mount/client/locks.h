@@ -6,6 +6,10 @@
 // 2. Closing: it serves only the calls that hold it. They end, and the items that used it settle.
 // 3. Dropping: the cache has forgotten the records, and the kernel forgets the attributes.
 //
+// A revoked lock does not wait for its items. Its release names the last one, and shares its commit. The
+// records then stay until that item settles, because a grant may overtake the release, and would lack
+// the item's change.
+//
 // A call that waits for a lock keeps only lower ones, so mounts do not deadlock.
 //
 // The locks of a snapshot's inodes exist only here. They are shared, and keep the cache within its limit.
@@ -51,6 +55,9 @@ struct CachedLock : LockRing {
   bool gone = false;            // the inode does not exist
   bool changed = false;         // since it was last lost
   bool changed_before = false;  // then it is wanted exclusively at once, which saves a commit
+  bool locked_before = false;   // the inode's file locks were changed too, and then revoked
+  bool awaits_unlock = false;   // it lingers only until programs have no file lock
+  bool keeps_records = false;   // although it is lost, until `last_item` settles
 };
 
 class LockCache {
@@ -59,6 +66,8 @@ class LockCache {
    public:
     // The mode has fallen below kShared. Call `released` once the kernel needs the lock no more.
     virtual void OnLost(LockId id, absl::AnyInvocable<void()> released) = 0;
+    virtual void ForgetRecords(LockId id) = 0;
+    virtual bool HasFileLocks(Ino ino) const = 0;
     // Takes the place of a LockRequest for an inode of a snapshot.
     virtual void Inspect(Ino ino) = 0;
     virtual bool IsOpen(Ino ino) const = 0;
@@ -121,10 +130,13 @@ class LockCache {
   void EraseIfUnused(CachedLock& lock);
   void RequestLock(CachedLock& lock, LockMode mode);
   void RequestForWaiters(CachedLock& lock);
+  void RequestBothParts(Ino ino);
+  bool MayReleaseEarly(const CachedLock& lock) const;
 
   // These may erase the lock.
   void Close(CachedLock& lock, LockMode keep);
   void Linger(CachedLock& lock, env::Time deadline);
+  void EndLingering(CachedLock& lock);
   void CloseCompanion(const CachedLock& directory);
   void Advance(CachedLock& lock);
   void Release(CachedLock& lock);
@@ -150,6 +162,8 @@ class LockCache {
   std::vector<wire::LockRequest::Lock> lock_requests_;
   std::vector<Ino> inspections_;
   std::vector<wire::Release::Lock> releases_;
+  std::vector<wire::Release::Lock> early_releases_;
+  uint64_t last_released_item_ = 0;  // of those
   absl::btree_map<LockId, Ino> companions_;
   std::vector<std::pair<Ino, Ino>> offers_;
   env::TurnTask send_batches_;

@@ -236,8 +236,11 @@ void ClientParts::Inspect(Ino ino) {
   link.Ask<wire::Inspected>(wire::Inspect{.snapshot = stored.snapshot, .ino = stored.ino}, grant);
 }
 
-void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
+void ClientParts::ForgetRecords(LockId id) {
   cache.OnLost(id, [this](Ino ino) { return gate.IsKnown(ino); });
+}
+
+void ClientParts::OnLost(LockId id, absl::AnyInvocable<void()> released) {
   if (id.part == LockPart::kContent) return gate.OnLost(id.ino, std::move(released));
   file_locking.OnLost(id.ino);
   released();
@@ -276,7 +279,7 @@ int ClientParts::AwaitDurable(Call& call, uint64_t number) {
   return journal.WasLost(number) ? EIO : 0;
 }
 
-// The wait needs no lock, because none is released before its items are settled.
+// The wait needs no lock, because no release takes effect before the lock's items.
 int ClientParts::Acknowledge(Call& call, Named named, Replier reply) {
   if (!context.options.dirsync || call.last_item == 0) return reply ? reply(call, named) : 0;
   // After EINTR the program would make the change again.

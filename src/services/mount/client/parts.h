@@ -90,6 +90,8 @@ struct ClientParts final : private GatewaySession::Events, private LockCache::Ev
   bool IsWaiting() const override { return locks.IsWaiting(); }
 
   void OnLost(LockId id, absl::AnyInvocable<void()> released) override;
+  void ForgetRecords(LockId id) override;
+  bool HasFileLocks(Ino ino) const override { return file_locking.HasLocks(ino); }
   void Inspect(Ino ino) override;
   bool IsOpen(Ino ino) const override { return gate.IsOpen(ino); }
   bool IsKnownToKernel(Ino ino) const override { return gate.IsKnown(ino); }

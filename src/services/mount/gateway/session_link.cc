@@ -32,6 +32,10 @@ LockId LockOfMount(LockId stored) {
   return stored == kSnapshotsLock ? LockId{wire::kSnapshotsIno} : stored;
 }
 
+size_t WeightOf(const wire::Release& release) {
+  return (1 + release.locks.size() + release.offers.size()) * wire::kItemOverheadBytes;
+}
+
 }  // namespace
 
 SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
@@ -42,6 +46,7 @@ SessionLink::SessionLink(const Parts& parts, LinkId id, SessionId session)
       root_(parts.machine.sessions().at(session).root),
       subtree_(parts.machine.sessions().at(session).subtree),
       confirmed_(parts.machine.sessions().at(session).applied),
+      submitted_(confirmed_),
       next_taken_(KeyOf(Table::kTaken, session.value)),
       propose_(parts.executor, [this] { ProposeSteps(); }),
       repeat_(parts.executor) {
@@ -197,18 +202,32 @@ void SessionLink::Do(const wire::LockRequest& request) {
 }
 
 void SessionLink::Do(const wire::Release& release) {
+  const bool follows = release.after > confirmed_;
+  if (follows && !parts_.machine.head().locking_readers)
+    return End(Cause::kElsewhere, "the mount has sent a release that needs format version 7");
+  if (follows && release.after > submitted_) {
+    early_releases_.emplace(release.after, release);
+    return AddWeight(WeightOf(release));
+  }
+  std::deque<Queued>& queue = follows ? batches_ : control_;
   for (const wire::Release::Lock& lock : release.locks) {
     const auto asked = revocations_.find(StoredLock(lock.id));
     if (asked != revocations_.end() && asked->second.grant == lock.grant &&
         lock.keep <= asked->second.keep) {
       revocations_.erase(asked);
     }
-    Queue(op::Release{StoredLock(lock.id), lock.grant, lock.keep});
+    const op::Release plain{StoredLock(lock.id), lock.grant, lock.keep};
+    Queue(queue, {follows ? Op(op::ReleaseAfter{release.after, plain}) : Op(plain),
+                  wire::kItemOverheadBytes});
   }
-  for (const auto& [directory, file] : release.offers) Queue(op::Offer{directory, file});
+  for (const auto& [directory, file] : release.offers)
+    Queue(queue, {op::Offer{directory, file}, wire::kItemOverheadBytes});
   const wire::Released released{release.call};
   if (release.locks.empty()) return Send(released);
-  control_.back().applied = [this, released] { Send(released); };
+  // If the item was refused, the link ends before long, and the mount repeats both.
+  queue.back().applied = [this, released, after = release.after] {
+    if (after <= confirmed_) Send(released);
+  };
 }
 
 void SessionLink::Do(const wire::List& list, wire::Listed listed) {
@@ -280,7 +299,13 @@ void SessionLink::Submit(op::Batch batch, size_t weight) {
   parts_.stats.items += batch.items.size();
   parts_.stats.inline_bytes += batch.inline_data.size() - batch.cipher_head().size();
   for (const Item& item : batch.items) parts_.stats.written_bytes += DataBytes(item);
+  submitted_ = batch.first + batch.items.size() - 1;
   Queue(batches_, {std::move(batch), weight});
+  while (!early_releases_.empty() && early_releases_.begin()->first <= submitted_) {
+    const auto due = early_releases_.extract(early_releases_.begin());
+    queued_weight_ -= WeightOf(due.mapped());
+    Do(due.mapped());
+  }
 }
 
 void SessionLink::Locate(const wire::Read& read, bool fresh) {
@@ -306,10 +331,14 @@ void SessionLink::Queue(Op op, env::Task applied) {
 }
 
 void SessionLink::Queue(std::deque<Queued>& queue, Queued queued) {
-  queued_weight_ += queued.weight;
+  AddWeight(queued.weight);
   queue.push_back(std::move(queued));
-  if (queued_weight_ > kMaxQueuedWeight) End(Cause::kElsewhere, "the mount has asked for too much");
   propose_.Request();
+}
+
+void SessionLink::AddWeight(size_t weight) {
+  queued_weight_ += weight;
+  if (queued_weight_ > kMaxQueuedWeight) End(Cause::kElsewhere, "the mount has asked for too much");
 }
 
 void SessionLink::ProposeSteps() {

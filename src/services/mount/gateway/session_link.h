@@ -120,6 +120,7 @@ class SessionLink {
 
   void Queue(Op op, env::Task applied = nullptr);
   void Queue(std::deque<Queued>& queue, Queued queued);
+  void AddWeight(size_t weight);
   void ProposeSteps();
   void Propose(const SentStep& step);
   void OnStep();
@@ -145,10 +146,12 @@ class SessionLink {
   const Ino root_, subtree_;  // the session's
   std::vector<Ino> told_full_;
   uint64_t confirmed_;
+  uint64_t submitted_;  // the last item that has reached `batches_`
   uint64_t last_step_ = 0;
   // Locks do not wait behind a long journal.
   std::deque<Queued> control_, batches_;
-  size_t queued_weight_ = 0;
+  std::multimap<uint64_t, wire::Release> early_releases_;  // by the item that has yet to come
+  size_t queued_weight_ = 0;                               // of those three
   std::deque<SentStep> sent_;
   std::map<LockId, Revocation> revocations_;  // that the mount has not answered
   std::set<LockId> blocked_;                  // requests that wait until it may take

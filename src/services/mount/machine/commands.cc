@@ -19,6 +19,7 @@ void Fields(auto& io, Is<Take> auto& v) { io(v.id); }
 void Fields(auto& io, Is<Offer> auto& v) { io(v.directory, v.file); }
 void Fields(auto& io, Is<Flushed> auto& v) { io(v.number); }
 void Fields(auto& io, Is<Paused> auto& v) { io(v.number); }
+void Fields(auto& io, Is<ReleaseAfter> auto& v) { io(v.item, v.release); }
 
 std::string_view Batch::cipher_head() const {
   uint64_t bytes = kCipherHeadBytes;
@@ -94,6 +95,7 @@ struct Soundness {
   bool operator()(const op::Release& release) const {
     return release.id.part <= LockPart::kFileLocks && release.keep <= LockMode::kExclusive;
   }
+  bool operator()(const op::ReleaseAfter& after) const { return (*this)(after.release); }
   bool operator()(const op::Take& take) const { return take.id.part <= LockPart::kFileLocks; }
   bool operator()(const cmd::Open& open) const { return open.cluster != 0 && open.life != 0; }
   bool operator()(const cmd::Attach& attach) const {

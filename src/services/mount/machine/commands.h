@@ -77,11 +77,17 @@ struct Offer {
 struct Paused {
   uint64_t number = 0;
 };
+// It is skipped unless the session's item with this number is applied, because a Batch before it may
+// have been refused. It needs Upgrade::locking_readers.
+struct ReleaseAfter {
+  uint64_t item = 0;
+  Release release{};
+};
 
 }  // namespace op
 
 using Op = std::variant<op::Batch, op::LockRequest, op::Release, op::Probe, op::Renew, op::Goodbye,
-                        op::Take, op::Flushed, op::Offer, op::Paused>;
+                        op::Take, op::Flushed, op::Offer, op::Paused, op::ReleaseAfter>;
 
 namespace cmd {
 

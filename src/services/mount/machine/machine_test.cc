@@ -641,6 +641,21 @@ TEST_F(MachineTest, SegmentsBelowTheFloorAreRefused) {
   EXPECT_EQ(counts().orphans, 0u);
 }
 
+TEST_F(MachineTest, AReleaseSharesTheFateOfItsItem) {
+  Mount a = Attach(), b = Attach();
+  const Ino file = MakeFile(a, "f");
+  RequestLock(b, {file}, kShared);
+  const op::Batch late = Batch(a, {item::Write{file, 0, 3}}, "old");
+  const op::ReleaseAfter release{a.items, {{file}, kBirthGrant, kShared}};
+  EXPECT_EQ(Run(cmd::Sweep{.floor = late.segments.front().number}), OkStatus());
+  EXPECT_EQ(Step(a, {late, release}), OkStatus());
+  EXPECT_THAT(Heard(), ElementsAre("1 revoke shared", "1 too late"));
+  --a.items;
+  EXPECT_EQ(Step(a, {Batch(a, {item::Write{file, 0, 3}}, "new"), release}), OkStatus());
+  EXPECT_THAT(Heard(), ElementsAre("2 granted shared"));
+  EXPECT_EQ(Read(file, 0, 3), "new");
+}
+
 TEST_F(MachineTest, ALogOfShortLinesHasFewPieces) {
   Mount a = Attach();
   const Ino file = MakeFile(a, "log");

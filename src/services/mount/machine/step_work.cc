@@ -207,6 +207,13 @@ bool StepWork::Do(const op::Release& release) {
   return true;
 }
 
+bool StepWork::Do(const op::ReleaseAfter& after) {
+  const bool due = after.item <= tables_.metadata.sessions().at(step_.session).applied;
+  if (due || MUTATION("mount-release-without-its-item"))
+    tables_.locks.Release(step_.session, after.release);
+  return true;
+}
+
 bool StepWork::Do(const op::Probe& probe) {
   if (!tables_.metadata.IsAlive(probe.session)) return true;
   // Two subtrees share no file, so a mount of one must not cost a mount of the other its journal.

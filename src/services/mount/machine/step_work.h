@@ -62,6 +62,7 @@ class StepWork final : private Records {
   bool Do(const op::Flushed& flushed);
   bool Do(const op::Offer& offer);
   bool Do(const op::Paused& paused);
+  bool Do(const op::ReleaseAfter& after);
   // False: the batch ends before this item.
   bool AdmitItem(const Item& item);
   // Whether a read-only session may change what this lock guards.

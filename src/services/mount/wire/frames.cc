@@ -42,7 +42,8 @@ void Fields(auto& io, Is<KeepAlive> auto& v) { io(v.call); }
 void Fields(auto& io, Is<LockRequest> auto& v) { io(v.locks); }
 void Fields(auto& io, Is<Release> auto& v) {
   io(v.call, v.locks);
-  AddedField(io, v.offers);
+  io.Tail(!v.offers.empty() || v.after != 0, v.offers);
+  AddedField(io, v.after);
 }
 void Fields(auto& io, Is<List> auto& v) {
   io(v.call, v.directory, v.from, v.limit);

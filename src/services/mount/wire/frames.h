@@ -81,8 +81,8 @@ struct Space {
 };
 // Among `full_subtrees`, it says that `full` is due only to the quota, so overwrites have room.
 inline constexpr Ino kWholeFileSystem{0};
-// At their end, it says that the file system takes item::RemoveSubtree, and the file locks of read-only
-// sessions. Older mounts skip this, whereas they could not decode a further field.
+// At their end, it says that the file system takes item::RemoveSubtree, Release::after, and the file
+// locks of read-only sessions. Older mounts skip this, whereas they could not decode a further field.
 inline constexpr Ino kSeventhFormatMark{UINT64_MAX};
 inline bool HasSeventhFormat(const Space& space) {
   return !space.full_subtrees.empty() && space.full_subtrees.back() == kSeventhFormatMark;
@@ -147,7 +147,7 @@ struct LockRequest {
 
 // Lowers each lock to at most `keep`, if `grant` is still its number. The number stays, and so does
 // a LockRequest that waits. Answer: Released, once this is applied. Later requests should be
-// applied later.
+// applied later, unless this one waits for an item.
 struct Release {
   struct Lock {
     LockId id{};
@@ -158,6 +158,9 @@ struct Release {
   std::vector<Lock> locks{};
   // Directories and files. A session that gets the directory now gets the file too, if that is free.
   std::vector<std::pair<Ino, Ino>> offers{};
+  // Not 0: it takes effect only after the item with this number, if possible in the same entry. The
+  // item may come later. This needs kSeventhFormatMark.
+  uint64_t after = 0;
 };
 
 // Asks for the entries from `from` on, in the order of their bytes. Answer: Listed.

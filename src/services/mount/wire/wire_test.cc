@@ -37,7 +37,9 @@ TEST(Frames, EachComesBackAndNoPartOfItDoes) {
     const std::optional<Frame> again = Decode(fields, data_bytes);
     ASSERT_TRUE(again) << frame.index();
     EXPECT_EQ(Bytes(*again), Bytes(frame));
-    EXPECT_FALSE(Decode(fields + '\0', data_bytes));
+    // Behind a Release, the first zero is an empty list of offers.
+    const std::string zeros(std::holds_alternative<Release>(frame) ? 2 : 1, '\0');
+    EXPECT_FALSE(Decode(fields + zeros, data_bytes));
     for (size_t size = 0; size < fields.size(); ++size)
       EXPECT_FALSE(Decode(fields.substr(0, size), data_bytes)) << frame.index();
   }
@@ -47,6 +49,9 @@ TEST(Frames, TheBytesStayTheSame) {
   using std::string_literals::operator""s;
   EXPECT_EQ(Bytes(Read{7, Ino(8), 300, 2}), "\6\0\0\0\0\0\0\0\x09\7\x08\xac\2\2"s);
   EXPECT_EQ(Bytes(Data{7, false}, 2), "\3\0\0\0\2\0\0\0\x13\7\0"s);
+  EXPECT_EQ(Bytes(Release{7, {}, {{Ino(1), Ino(2)}}}).substr(kHeadBytes), "\4\7\0\1\1\2"s);
+  EXPECT_EQ(Bytes(Release{.call = 7, .after = 3}).substr(kHeadBytes), "\4\7\0\0\3"s);
+  EXPECT_EQ(std::get<Release>(Decode("\4\7\0\0\3"s, 0).value()).after, 3u);
 }
 
 TEST(Frames, AHelloOfAnotherVersionMayHaveAnyFields) {
