@@ -20,6 +20,7 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-hidden-mtime-cached", "the kernel may show an old mtime that only keeps its pages"},
     {"mount-item-applied-twice", "a repeated item is applied again"},
     {"mount-item-before-bytes", "an item is proposed before its bytes are stored"},
+    {"mount-kernel-outlasts-lease", "the kernel may keep a listed file beyond the lease"},
     {"mount-lease-ignored", "a mount answers from its cache after its lease"},
     {"mount-locks-out-of-order", "a call keeps higher locks while it waits for a lower one"},
     {"mount-loss-not-reported", "fsync succeeds although a write was lost"},
@@ -28,6 +29,9 @@ constexpr base::MutationInfo kMutations[] = {
     {"mount-old-release-accepted", "a release ends a later grant of the lock"},
     {"mount-pause-without-journal", "a mount confirms a pause before its changes are saved"},
     {"mount-pin-ignored", "an unlinked file is deleted while it is open elsewhere"},
+    {"mount-prolonged-after-lease",
+     "the kernel keeps long timeouts although the lease has run out"},
+    {"mount-prolonged-name-forgotten", "the gate forgets a listed name before the kernel does"},
     {"mount-prune-forgets-older-snapshot", "a removed snapshot takes an older one's records along"},
     {"mount-read-overtakes-write", "a page that is read during a write keeps its old bytes"},
     {"mount-records-go-before-items", "a grant that overtakes a release hides unsaved changes"},
@@ -90,6 +94,7 @@ Settings SettingsOf(const RunOptions& options) {
   // These names come first, so a listing that has to begin again repeats no others.
   if (random.Chance(0.5)) s.habits.stem = "0-stem-";
   client.recent_stems = OneOf<size_t>(random, {0, 100});
+  client.max_prolonged = OneOf<size_t>(random, {4, 1000, 1000});
   return s;
 }
 

@@ -173,6 +173,25 @@ class TwoMounts(Case):
             self.assertEqual(file.tell(), count + 1)
             fcntl.flock(file, fcntl.LOCK_UN)
 
+    def test_writers_that_take_turns_under_a_file_lock_miss_no_line(self):
+        def count(side):
+            with open(side / "f", "a+b", buffering=0) as file:
+                for _ in range(200):
+                    fcntl.flock(file, fcntl.LOCK_EX)
+                    file.write(b"%3d\n" % (os.fstat(file.fileno()).st_size // 4))
+                    fcntl.flock(file, fcntl.LOCK_UN)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(count, (self.a, self.b)))
+        self.assertEqual([int(line) for line in (self.a / "f").read_text().split()], list(range(400)))
+
+    def test_a_repeated_listing_shows_remote_changes(self):
+        shell("touch grown moved removed", self.a)
+        shell("ls -l; ls -l", self.b)
+        shell("echo more >grown; mv moved new; rm removed", self.a)
+        self.assertFalse((self.b / "moved").exists() or (self.b / "removed").exists())
+        self.assertEqual(shell("ls -l --full-time", self.b), shell("ls -l --full-time", self.a))
+
     def test_only_the_first_append_after_a_remote_one_has_a_stale_position(self):
         ours, theirs = (self.enterContext(open(side / "f", "ab", buffering=0)) for side in (self.a, self.b))
         for file in (ours, theirs, ours, ours):

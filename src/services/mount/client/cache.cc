@@ -57,7 +57,7 @@ class Cache::Editor final : public Records {
     cache_.names_ += listing.size();
   }
   void PutXattrs(Ino ino, Xattrs xattrs) override {
-    cache_.nodes_.at(ino).xattrs = std::make_unique<Xattrs>(std::move(xattrs));
+    cache_.SetXattrs(cache_.nodes_.at(ino), std::move(xattrs));
   }
   void PutFileLocks(Ino ino, FileLocks locks) override {
     cache_.file_locks_.at(ino) = std::move(locks);
@@ -98,6 +98,11 @@ Cache::Node& Cache::Add(Ino ino, Inode inode) {
   return node;
 }
 
+void Cache::SetXattrs(Node& node, Xattrs xattrs) {
+  has_seen_label_ = has_seen_label_ || xattrs.contains(kLabelXattr);
+  node.xattrs = std::make_unique<Xattrs>(std::move(xattrs));
+}
+
 void Cache::OnGranted(wire::Granted& granted) {
   // Records that are here already stay, because the journal may have changed them.
   if (granted.gone) return;
@@ -105,7 +110,7 @@ void Cache::OnGranted(wire::Granted& granted) {
     file_locks_.try_emplace(granted.id.ino, std::move(granted.file_locks));
   } else if (!nodes_.contains(granted.id.ino)) {
     Node& node = Add(granted.id.ino, std::move(granted.inode));
-    if (!granted.xattrs.empty()) node.xattrs = std::make_unique<Xattrs>(std::move(granted.xattrs));
+    if (!granted.xattrs.empty()) SetXattrs(node, std::move(granted.xattrs));
   }
 }
 

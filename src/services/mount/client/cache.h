@@ -24,6 +24,8 @@
 
 namespace cairn::mount {
 
+inline constexpr std::string_view kLabelXattr = "security.selinux";
+
 class Cache {
   struct SeekState;
 
@@ -46,6 +48,8 @@ class Cache {
   // As Listing::Walk. It waits only if it cannot visit anything.
   bool Walk(Call& call, Ino directory, std::string_view after,
             absl::FunctionRef<bool(std::string_view, Entry)> visit);
+  // Whether a program has listed it under this lock.
+  bool IsListed(Ino directory) { return DirectoryOf(directory).listed; }
   const Inode& InodeOf(Ino ino) const { return nodes_.at(ino).inode; }
   const Xattrs& XattrsOf(Ino ino) const;
   Reader::File FileOf(Ino ino) const;
@@ -60,6 +64,8 @@ class Cache {
   // Applies the item, and adds it to the journal. Returns as Apply does.
   int Change(Call& call, Item item, const SharedBytes& data = {});
 
+  // Whether any inode that this mount has cached had kLabelXattr.
+  bool has_seen_label() const { return has_seen_label_; }
   // Null without the lock.
   const Inode* Peek(Ino ino) const;
   // A path for each of `inodes`, as far as the cache knows it. Adds the directories above them.
@@ -99,6 +105,7 @@ class Cache {
   };
 
   Node& Add(Ino ino, Inode inode);
+  void SetXattrs(Node& node, Xattrs xattrs);
   Directory& DirectoryOf(Ino ino);
   void Fetch(Call& call, Ino ino, const std::string& from, uint32_t limit);
   // A snapshot is taken without a lock. So a call that needs to know all asks for a newer list than itself.
@@ -121,6 +128,7 @@ class Cache {
   // The last directory and name of inodes in use whose entries have left the cache. Only for FindPaths.
   absl::node_hash_map<Ino, std::pair<Ino, std::string>> last_places_;
   uint64_t last_version_ = 0;
+  bool has_seen_label_ = false;
   env::Time stats_files_until_;  // so long, a walk counts as one that looks at each file
   size_t names_ = 0;             // in all listings
 };

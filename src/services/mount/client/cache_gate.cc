@@ -234,8 +234,41 @@ env::Duration CacheGate::GiveName(Ino directory, std::string_view name, Ino ino)
   auto it = names.current.lower_bound(name);
   if (it == names.current.end() || it->first != name)
     it = names.current.emplace_hint(it, name, GivenName{});
-  it->second = {ino, now + kNameMemory * link_.cache_timeout()};
+  it->second = {ino, std::max(it->second.until, now + kNameMemory * link_.cache_timeout())};
   return link_.cache_timeout();
+}
+
+void CacheGate::Prolong(Ino directory, std::string_view name, Named& named) {
+  Attributes& attributes = named.attributes;
+  if (named.name_timeout == env::Duration(0) || attributes.timeout == env::Duration(0) ||
+      attributes.inode->is_directory() || IsOpen(attributes.ino) ||
+      prolonged_.size() >= context_.options.max_prolonged)
+    return;
+  const env::Time now = context_.executor.Now();
+  named.name_timeout = attributes.timeout = std::max(attributes.timeout, link_.long_timeout());
+  prolonged_.emplace_back(now, attributes.ino);
+  if (MUTATION("mount-prolonged-name-forgotten")) return;
+  env::Time& until = names_.at(directory).current.find(name)->second.until;
+  until = std::max(until, now + named.name_timeout + link_.cache_timeout());
+  prolonged_until_ = std::max(prolonged_until_, until);
+}
+
+bool CacheGate::IsProlonged(Ino directory, std::string_view name, Ino ino) const {
+  const auto names = names_.find(directory);
+  const auto known = known_.find(ino);
+  if (names == names_.end() || known == known_.end() || !known->second.has_attributes) return false;
+  const auto given = names->second.current.find(name);
+  return given != names->second.current.end() && given->second.ino == ino &&
+         given->second.until > context_.executor.Now() + kNameMemory * link_.cache_timeout();
+}
+
+env::Time CacheGate::ExpiryOfNames() const {
+  return std::max(prolonged_until_, context_.executor.Now() + kNameMemory * link_.cache_timeout());
+}
+
+void CacheGate::DropProlonged() {
+  for (const auto& [since, ino] : std::exchange(prolonged_, {}))
+    if (MayHaveAttributes(ino)) context_.kernel.DropAttributes(ino, [](bool) {});
 }
 
 env::Duration CacheGate::GiveNewName(Ino directory, std::string_view name, Ino ino) {
@@ -343,6 +376,10 @@ void CacheGate::Sweep() {
     it = unused ? names_.erase(it) : std::next(it);
   }
   for (const Ino ino : std::exchange(lost_while_open_, {})) RefreshSize(ino);
+  // The kernel's timeouts outlast the lease if the machine has slept, or if a reply was held up.
+  if (!link_.HasLease() && !MUTATION("mount-prolonged-after-lease")) DropProlonged();
+  while (!prolonged_.empty() && now - prolonged_.front().first > link_.lease())
+    prolonged_.pop_front();
 }
 
 // Mappings, `sendfile` and appends go by the kernel's size, and never make it ask. So the mount asks.

@@ -11,6 +11,9 @@
 // The kernel fills the rest of a file's last page with zeros, the *padding*. A reader that has passed
 // the gate copies from that page up to the kernel's latest size. So once the file has bytes in place
 // of the padding, no reply may raise the size until the page is gone.
+//
+// A scan would ask for each file again after a second. So the gate *prolongs* the timeouts of a listed
+// directory's files, within the lease. Directories keep short ones, so each path soon leads to the mount.
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -82,6 +85,12 @@ class CacheGate {
   env::Duration GiveName(Ino directory, std::string_view name, Ino ino);
   // The same for a name that the request has made.
   env::Duration GiveNewName(Ino directory, std::string_view name, Ino ino);
+  // Lengthens both timeouts of a name that has just been given, if that is safe.
+  void Prolong(Ino directory, std::string_view name, Named& named);
+  // Whether the kernel is likely to keep the name and its attributes for longer than a short timeout.
+  bool IsProlonged(Ino directory, std::string_view name, Ino ino) const;
+  // By then the kernel has none of the names that it has got so far.
+  env::Time ExpiryOfNames() const;
   void OnUnlinked(Ino directory, std::string_view name);
   // The kernel moves its cached names too. The inodes are those that the names had before.
   void OnRenamed(const item::Rename& rename, Ino moved, Ino replaced);
@@ -123,6 +132,8 @@ class CacheGate {
   bool MayHaveAttributes(Ino ino) const;
   // `done` may run inside the call.
   void DropAttributes(Ino ino, absl::AnyInvocable<void()> done);
+  // For a lease that is about to end. Nothing waits for these drops.
+  void DropProlonged();
   // Forgets the names that have expired, and refreshes the sizes of open files.
   void Sweep();
 
@@ -201,8 +212,10 @@ class CacheGate {
   absl::flat_hash_map<Ino, Known> known_;
   absl::flat_hash_map<Ino, RecentReads> reads_;
   absl::flat_hash_map<Ino, Padding> paddings_;
-  std::map<Ino, Names> names_;     // of directories
-  std::set<Ino> lost_while_open_;  // since the last sweep
+  std::map<Ino, Names> names_;                       // of directories
+  std::set<Ino> lost_while_open_;                    // since the last sweep
+  std::deque<std::pair<env::Time, Ino>> prolonged_;  // within the last lease, and when
+  env::Time prolonged_until_;                        // the last of those names
   uint64_t rounds_done_ = 0;
   std::deque<Waiters> rounds_;  // the drops of pages in progress
 };

@@ -61,6 +61,11 @@ env::Duration GatewaySession::cache_timeout() const {
   return std::min<env::Duration>(lease_ / 10, env::seconds(1));
 }
 
+env::Duration GatewaySession::long_timeout() const {
+  if (MUTATION("mount-kernel-outlasts-lease")) return lease_ / 2;
+  return std::min(lease_ / 2, lease_until_ - context_.executor.BootTime() + cache_timeout());
+}
+
 // ---- Connections ----
 
 // A gateway keeps room for the extra connections of each mount that could open them.

@@ -70,6 +70,10 @@ class GatewaySession {
   bool HasLease() const;
   // The kernel may keep an answer this long. It ends well before the lease does.
   env::Duration cache_timeout() const;
+  // A longer time for the same, under a valid lease. It ends no later than the last cache_timeout
+  // under this lease would.
+  env::Duration long_timeout() const;
+  env::Duration lease() const { return lease_; }
 
   // These do nothing without a link.
   void Send(const wire::Frame& frame);

@@ -136,6 +136,7 @@ Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   if (directory == wire::kSnapshotsIno && ino == Ino()) return named;
   named.name_timeout = p.gate.GiveName(directory, name, ino);
   if (!p.permissions.MayCacheNames(directory)) named.name_timeout = {};
+  if (p.cache.IsListed(directory)) p.gate.Prolong(directory, name, named);
   return named;
 }
 
@@ -193,6 +194,8 @@ class PageOfListing {
         plus_ && !p.gate.IsContended(handle.ino) && !p.gate.IsShut(handle.ino, *inode);
     for (size_t i = first; plus && i < entries.size(); ++i) {
       const Ino ino = entries[i].entry.ino;
+      // New attributes would make the kernel forget the ACL, and `ls -l` would ask for that again.
+      if (p.gate.IsProlonged(handle.ino, entries[i].name, ino)) continue;
       // A listing takes no locks from others.
       if (p.locks.Use({ino}) && !p.gate.ExposesPadding(ino, p.cache.InodeOf(ino).size))
         entries[i].named = GiveNamed(p, handle.ino, entries[i].name, ino);

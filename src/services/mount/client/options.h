@@ -60,8 +60,9 @@ struct ClientOptions {
   env::Duration exclusive_idle = env::seconds(10);  // then a lock becomes shared
   env::Duration pin = env::seconds(5);              // after the last use of an inode
   size_t max_locks = 500'000;
-  size_t max_names = 2'000'000;  // cached entries of directories
-  size_t recent_stems = 32'768;  // see offsets.h
+  size_t max_names = 2'000'000;    // cached entries of directories
+  size_t max_prolonged = 1 << 18;  // answers within one lease; see cache_gate.h
+  size_t recent_stems = 32'768;    // see offsets.h
 
   size_t first_ask_ahead = 64;  // locks; it doubles
   size_t max_ask_ahead = 1024;

@@ -96,6 +96,7 @@ void ClientParts::LeaveIfDrained() {
     return;
   // The Goodbye only spares others the wait for the lease's end, so it is not worth a long wait.
   const bool has_session = link.session() != SessionId();
+  gate.DropProlonged();
   link.Leave();
   context.After(has_session ? context.options.silence : env::Duration(0), [this] { FinishStop(); });
 }
@@ -295,7 +296,7 @@ int ClientParts::Acknowledge(Call& call, Named named, Replier reply) {
   named.name_timeout = {};
   call.sequel = [this, named, reply = std::move(reply),
                  inode = named.attributes.inode != nullptr ? *named.attributes.inode : Inode(),
-                 expiry = context.executor.Now() + 2 * link.cache_timeout()](Call& later) mutable {
+                 expiry = gate.ExpiryOfNames()](Call& later) mutable {
     const int error = AwaitDurable(later, later.last_item);
     // The kernel keeps the old names of a failed request, and the gate no longer watches them.
     if (const env::Time now = context.executor.Now(); error == EIO && now < expiry) {

@@ -124,4 +124,95 @@ TEST_F(Turns, AWriterKeepsItsTurnWhileItWaitsForACommit) {
   EXPECT_EQ(gateway_->releases.size(), 1u) << "but not for long";
 }
 
+class Scans : public client_test::Mount {
+ protected:
+  void List() {
+    gateway_->files = 3;
+    ASSERT_TRUE(Start().ok());
+    ASSERT_EQ(OpenRoot(), 0);
+    ListFrom(0, 9);
+  }
+  env::Duration TimeoutOf(uint64_t file) {
+    EXPECT_EQ(Lookup(kRootIno, NameOf(file)), 0);
+    EXPECT_EQ(kernel_.named.name_timeout, kernel_.named.attributes.timeout);
+    return kernel_.named.name_timeout;
+  }
+};
+
+TEST_F(Scans, OnlyClosedFilesOfAListingStayLongerAndOnlySoMany) {
+  options_.max_prolonged = 2;
+  gateway_->inodes[Ino(kFile.value + 1)] = {.mode = 040755, .links = 2};
+  List();
+  EXPECT_EQ(TimeoutOf(0), seconds(5));
+  EXPECT_EQ(TimeoutOf(1), seconds(1)) << "a directory";
+  ASSERT_EQ(Do([&] { client_->Open(kRequest, kFile, kOpenReadOnly); }), 0);
+  EXPECT_EQ(TimeoutOf(0), seconds(1)) << "it is open";
+  EXPECT_EQ(TimeoutOf(2), seconds(5));
+  EXPECT_EQ(TimeoutOf(2), seconds(1)) << "the limit";
+  world_.RunFor(seconds(12));
+  EXPECT_EQ(TimeoutOf(2), seconds(5));
+  Remount();
+  EXPECT_EQ(TimeoutOf(2), seconds(1)) << "nobody has listed it";
+}
+
+TEST_F(Scans, AListingRepeatsAttributesOnlyShortlyBeforeTheyExpire) {
+  List();
+  const auto attributes_after = [&](env::Duration time) {
+    world_.RunFor(time);
+    EXPECT_EQ(Do([&] { client_->ReadDirectory(kRequest, handle(), 0, 9, /*plus=*/true); }), 0);
+    return kernel_.with_attributes;
+  };
+  for (const uint64_t file : {0U, 1U, 2U}) TimeoutOf(file);
+  EXPECT_EQ(attributes_after(seconds(3)), 0u);
+  EXPECT_EQ(attributes_after(milliseconds(1500)), 3u);
+  EXPECT_EQ(attributes_after({}), 0u);
+  Do([&] { client_->Forget(kFile, 2); }, milliseconds(1));
+  EXPECT_EQ(attributes_after({}), 1u);
+}
+
+TEST_F(Scans, NoTimeoutOutlastsTheLease) {
+  List();
+  TimeoutOf(0);
+  gateway_->silent = true;
+  const env::Time end_of_lease = world_.now() + seconds(10);
+  world_.RunFor(seconds(7));
+  const env::Duration timeout = TimeoutOf(0);
+  EXPECT_LE(world_.now() + timeout, end_of_lease - seconds(1));
+}
+
+TEST_F(Scans, LongTimeoutsAreDroppedWhenTheLeaseEnds) {
+  List();
+  TimeoutOf(0);
+  gateway_->silent = true;
+  world_.RunFor(seconds(10));
+  EXPECT_EQ(kernel_.attribute_drops, 1u);
+}
+
+TEST_F(Scans, LongTimeoutsAreDroppedWhenTheMountLeaves) {
+  List();
+  TimeoutOf(0);
+  Do([&] { client_->Stop(seconds(1), [](const Status&) {}); });
+  EXPECT_EQ(kernel_.attribute_drops, 1u);
+}
+
+TEST_F(Scans, TheGateKnowsANameForAsLongAsTheKernel) {
+  List();
+  world_.RunFor(TimeoutOf(2) - seconds(1));
+  gateway_->files = 2;
+  Do([&] { gateway_->Send(wire::Revoke{{kRootIno}, gateway_->grant}); }, milliseconds(100));
+  ASSERT_EQ(Do([&] { client_->GetAttributes(kRequest, kRootIno, false); }), 0);
+  EXPECT_EQ(client_->stats().names_dropped, 1u);
+}
+
+TEST_F(Scans, LabelsCountAsUnsupportedUntilAFileHasOne) {
+  List();
+  const auto label_of = [&](Ino ino) {
+    return Do([&] { client_->GetXattr(kRequest, ino, "security.selinux", 100); });
+  };
+  EXPECT_EQ(label_of(kRootIno), EOPNOTSUPP);
+  ASSERT_EQ(Do([&] { client_->SetXattr(kRequest, kFile, "security.selinux", "a", 0); }), 0);
+  EXPECT_EQ(label_of(kFile), 0);
+  EXPECT_EQ(label_of(kRootIno), ENODATA);
+}
+
 }  // namespace cairn::mount::shortcuts_test
