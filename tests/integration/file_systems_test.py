@@ -22,7 +22,8 @@ QUICK_TRASH = ["--objects-trash-time=100ms"]
 MIB = 1 << 20
 
 
-def body(name, size=200_000):
+def body(name, size=300_000):
+    """By default it is too large to go inline."""
     return random.Random(name).randbytes(size)
 
 
@@ -129,9 +130,9 @@ class Space(Case):
             save(a / "big", expected)
             # These leave few pieces, so only the share of dead bytes makes the cleaner copy.
             with open(a / "big", "r+b", buffering=0) as file:
-                for at in range(0, size, MIB // 4):
-                    expected[at:at + 200_000] = body(at)
-                    os.pwrite(file.fileno(), body(at), at)
+                for at in range(0, size, MIB // 2):
+                    expected[at:at + 400_000] = body(at, 400_000)
+                    os.pwrite(file.fileno(), body(at, 400_000), at)
                 os.fsync(file.fileno())
             wait_for(lambda: gauge(cluster, "dead_bytes") < 4 * MIB, "too few bytes are dead to be worth a scan")
             wait_kept(cluster, size, size + 5 * MIB)
@@ -187,7 +188,7 @@ class Space(Case):
                 cluster.fs("create", "home", "--quota=250kB")
                 a = cluster.mount("home")
                 wait_for(lambda: not re.search(r"records +0 B", cluster.fs("status", "home")), "records count")
-                save(a / "first", body("first"))
+                save(a / "first", body("first", 200_000))
                 os.setxattr(a / "first", "user.rest", body("rest", 60_000))
                 mounts.shell("sync first", a.path)
                 self.assertEqual(os.statvfs(a.path).f_bavail, 0)
@@ -276,7 +277,7 @@ class Backups(Case):
             member.extra.remove("--force-new-cluster")
             shutil.rmtree(member.disk)
             member.start()
-            wait_for(lambda: "/folder/file: 200000 bytes have no good copy" in
+            wait_for(lambda: "/folder/file: 300000 bytes have no good copy" in
                      cluster.cairn("fs", "fsck", "home").stdout, "fsck names the file")
             self.assertIn("1 problem", self.refused(cluster.cairn("fs", "fsck", "home")))
 

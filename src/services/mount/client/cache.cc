@@ -99,7 +99,6 @@ Cache::Node& Cache::Add(Ino ino, Inode inode) {
 }
 
 void Cache::SetXattrs(Node& node, Xattrs xattrs) {
-  has_seen_label_ = has_seen_label_ || xattrs.contains(kLabelXattr);
   node.xattrs = std::make_unique<Xattrs>(std::move(xattrs));
 }
 

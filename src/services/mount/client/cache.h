@@ -24,8 +24,6 @@
 
 namespace cairn::mount {
 
-inline constexpr std::string_view kLabelXattr = "security.selinux";
-
 class Cache {
   struct SeekState;
 
@@ -64,8 +62,6 @@ class Cache {
   // Applies the item, and adds it to the journal. Returns as Apply does.
   int Change(Call& call, Item item, const SharedBytes& data = {});
 
-  // Whether any inode that this mount has cached had kLabelXattr.
-  bool has_seen_label() const { return has_seen_label_; }
   // Null without the lock.
   const Inode* Peek(Ino ino) const;
   // A path for each of `inodes`, as far as the cache knows it. Adds the directories above them.
@@ -128,7 +124,6 @@ class Cache {
   // The last directory and name of inodes in use whose entries have left the cache. Only for FindPaths.
   absl::node_hash_map<Ino, std::pair<Ino, std::string>> last_places_;
   uint64_t last_version_ = 0;
-  bool has_seen_label_ = false;
   env::Time stats_files_until_;  // so long, a walk counts as one that looks at each file
   size_t names_ = 0;             // in all listings
 };

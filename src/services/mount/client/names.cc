@@ -136,7 +136,8 @@ Named GiveNamed(ClientParts& p, Ino directory, std::string_view name, Ino ino) {
   if (directory == wire::kSnapshotsIno && ino == Ino()) return named;
   named.name_timeout = p.gate.GiveName(directory, name, ino);
   if (!p.permissions.MayCacheNames(directory)) named.name_timeout = {};
-  if (p.cache.IsListed(directory)) p.gate.Prolong(directory, name, named);
+  // The kernel lets root pass by a name that it knows, even if the mount would refuse a squashed one.
+  if (p.cache.IsListed(directory) && !p.link.squashed()) p.gate.Prolong(directory, name, named);
   return named;
 }
 

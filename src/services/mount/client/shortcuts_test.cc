@@ -204,15 +204,4 @@ TEST_F(Scans, TheGateKnowsANameForAsLongAsTheKernel) {
   EXPECT_EQ(client_->stats().names_dropped, 1u);
 }
 
-TEST_F(Scans, LabelsCountAsUnsupportedUntilAFileHasOne) {
-  List();
-  const auto label_of = [&](Ino ino) {
-    return Do([&] { client_->GetXattr(kRequest, ino, "security.selinux", 100); });
-  };
-  EXPECT_EQ(label_of(kRootIno), EOPNOTSUPP);
-  ASSERT_EQ(Do([&] { client_->SetXattr(kRequest, kFile, "security.selinux", "a", 0); }), 0);
-  EXPECT_EQ(label_of(kFile), 0);
-  EXPECT_EQ(label_of(kRootIno), ENODATA);
-}
-
 }  // namespace cairn::mount::shortcuts_test

@@ -79,8 +79,6 @@ void Client::GetXattr(Request request, Ino ino, std::string_view name, size_t si
     if (IsAclName(name)) p.gate.OnAclGiven(ino);
     const Xattrs& xattrs = p.cache.XattrsOf(ino);
     const auto it = xattrs.find(name);
-    // The kernel caches no label, and `ls -l` asks for that of each file until it gets this error.
-    if (name == kLabelXattr && !p.cache.has_seen_label()) return EOPNOTSUPP;
     if (it == xattrs.end()) return ENODATA;
     return ReplyIfItFits(p.context.kernel, call.request,
                          name == kAccessAcl ? AclWithMode(it->second, inode->mode) : it->second,
