@@ -163,7 +163,7 @@ TEST(TlsSim, BatchesAreLargeOnlyWhileFewConnectionsHaveStalled) {
   on(client, [&] {
     for (size_t i = 0; i < 20; ++i) writers[i].stream.reset();
   });
-  world.RunFor(seconds(40));
+  world.RunFor(seconds(4 * 30 + 10));  // a large batch gets four times as long to leave
   on(client, [&] { EXPECT_EQ(writers[20].stream->Write({&all, 1}), size_t{256} << 10); });
   on(client, [&] { writers.clear(); });
   on(server, [&] { readers.clear(); });
