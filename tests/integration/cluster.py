@@ -270,7 +270,7 @@ class Cluster(local_cluster.Cluster):
         return self
 
     def start(self):
-        is_new = not any(member.data_dir.exists() for member in self.members)
+        is_new = not any(os.path.exists(member.data_dir) for member in self.members)
         super().start()
         # Members serve before all of them know each other's names.
         for member in self.members:
