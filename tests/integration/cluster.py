@@ -230,7 +230,10 @@ class Lines:
 
 def stores_can_spare_one(member):
     """Two founders may make a service's store before the third has come. It needs both until a move has ended."""
-    metrics = member.metrics()
+    try:
+        metrics = local_cluster.parse_metrics(member.get("/metrics")[1])
+    except OSError:
+        return False
 
     def of_copies(name):
         return [value for key, value in metrics.items() if key.startswith(name + "{")]
