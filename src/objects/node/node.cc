@@ -31,6 +31,7 @@ namespace {
 constexpr env::Duration kProposalTimeout = env::seconds(5);
 constexpr env::Duration kProposalRetry = env::milliseconds(100);
 constexpr env::Duration kNodePollInterval = env::seconds(1);
+constexpr env::Duration kTimeToConnect = env::seconds(3);
 constexpr char kOldTokensAdvice[] =
     "the cluster still accepts node tokens of 0.3.0. At a member of 0.5.0, run its `cairn node "
     "retire-old-tokens`. Stopping the last such member also ends them";
@@ -125,6 +126,7 @@ class HostedNode final : public Node {
   const env::Env env_;
   member::HostView& host_;
   const ClusterId cluster_;
+  const env::Time started_ = env_.executor.Now();
   NodeOptions options_;
   PortKey key_;
   std::shared_ptr<const Roster> roster_;
@@ -300,15 +302,21 @@ bool HostedNode::MaybeUpgradeLedger(const pb::LedgerState& state) {
 bool HostedNode::MayRetireOldTokens() {
   if (serving_->group.replica().leader() == kNobody) return false;
   const member::ClusterState& cluster = host_.cluster();
-  has_old_tokens_ = std::ranges::any_of(host_.peer_stats(), [&](const transport::PeerStats& peer) {
-    const auto speaks = cluster.speaks.find(peer.peer);
-    const std::optional<membership::Member> other = cluster.Find(peer.peer);
-    return peer.connected && other && !other->is_witness && speaks != cluster.speaks.end() &&
+  const auto is_old = [&](NodeId id) {
+    const auto speaks = cluster.speaks.find(id);
+    const std::optional<membership::Member> other = cluster.Find(id);
+    return id != options_.self && other && !other->is_witness && speaks != cluster.speaks.end() &&
            speaks->second.highest == version::kSixth;
+  };
+  has_old_tokens_ = std::ranges::any_of(host_.peer_stats(), [&](const transport::PeerStats& peer) {
+    return peer.connected && is_old(peer.peer);
   });
+  // After a start, the leader may connect before an old member does.
+  const bool may_connect = env_.executor.Now() - started_ < kTimeToConnect &&
+                           std::ranges::any_of(cluster.members, is_old, &membership::Member::id);
   if (has_old_tokens_ && errors_.Allow(env_.executor.Now()))
     log::Error("this member serves no objects", {{"reason", kOldTokensAdvice}});
-  return cluster.serves && !has_old_tokens_;
+  return cluster.serves && !has_old_tokens_ && !may_connect;
 }
 
 // Its secret counts only if the members have none yet.
