@@ -172,13 +172,13 @@ class ShardedPlanner {
     return OkStatus();
   }
 
-  // The bytes that the next store may take. The log may need another segment afterwards.
+  // The bytes that the next store may take. A new log then needs a segment, and a short one before it.
   uint64_t Room() const {
     const auto space = env_.files.Space(folder_.data_dir + "/member");
     if (!space.ok()) return UINT64_MAX;  // the writes will tell
     uint64_t room = space->free_bytes;
     for (const std::string& seed : plan_->unused_seeds) room += BytesIn(env_.files, seed);
-    return room - std::min(room, promised_ + folder_.segment_bytes);
+    return room - std::min(room, promised_ + folder_.segment_bytes / 8 * 9);
   }
 
   bool HasFolder(GroupId group) const { return env_.files.Exists(StoreFolder(folder_, group)); }
