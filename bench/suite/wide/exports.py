@@ -91,6 +91,8 @@ def writes(size: int, count: int, command: Callable[[Export, str, list[str]], Co
         names = [f"{trial.name}-{number}" for number in range(trial.size(count))]
         trial.command(command(export, "source", names), len(names))
         expect("the files on B", [(export.b / name).read_bytes() for name in names], [data] * len(names))
+        for name in names:
+            (export.b / name).unlink()
     return work
 
 
@@ -101,6 +103,7 @@ def reads(command: Callable[[Export, str], Command]) -> Work[Export]:
         trial.command(command(export, trial.name))
         expect("the file", (export.site.folder / trial.name).read_bytes(), export.large)
         (export.site.folder / trial.name).unlink()
+        (export.b / trial.name).unlink()
     return work
 
 

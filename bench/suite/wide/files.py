@@ -7,6 +7,7 @@ import os
 import pathlib
 import random
 import shutil
+import time
 from typing import Any
 
 from .. import mount_systems
@@ -202,25 +203,27 @@ def random_writes(mounts: Mounts, trial: Trial) -> None:
     (mounts.a / trial.name).unlink()
 
 
-def list_again(mounts: Mounts, trial: Trial) -> None:
-    draw, folder = mounts.site.random("names"), mounts.a / "names"
+def list_again(mounts: Mounts, trial: Trial, pause_s: float = 0) -> None:
+    draw, folder = mounts.site.random("names"), mounts.a / f"names-{pause_s}"
     names = sorted(f"{draw.getrandbits(32):x}-{number}" for number in range(trial.size(20_000)))
     if trial.number == 0:
         folder.mkdir()
         for name in names:
             os.mknod(folder / name)
         mounts.site.execute(synced(folder, "ls", "-l", folder))
+    time.sleep(pause_s)
     lines = trial.command(["ls", "-l", folder]).decode().splitlines()
     expect("the names", [line.split()[-1] for line in lines[1:]], names)
 
 
-def git_status(mounts: Mounts, trial: Trial) -> None:
-    (top, tree), folder = mounts.repository(3000), mounts.a / "status"
+def git_status(mounts: Mounts, trial: Trial, pause_s: float = 0) -> None:
+    (top, tree), folder = mounts.repository(3000), mounts.a / f"status-{pause_s}"
     changed = min(tree)
     if trial.number == 0:
         shutil.copytree(top, folder)  # with the old times, so that git need not doubt its index
         (folder / changed).write_bytes(b"changed")
         mounts.site.execute(synced(folder, *GIT, "-C", folder, "status"))
+    time.sleep(pause_s)
     expect("the status", trial.command([*GIT, "-C", folder, "status", "--short"]).decode(), f" M {changed}\n")
 
 
@@ -237,8 +240,13 @@ GROUP.add("untar", "`tar -x` of 200 files", untar, runs=1)
 GROUP.add("clone", "`git clone` of 200 files", clone, runs=1)
 GROUP.add("du", "a first `du` of 500 files on B", disk_usage)
 GROUP.add("remove", "`rm -r` of 500 files", remove)
-GROUP.add("ls", "`ls -l` of 20,000 names again", list_again, [LOCAL], aim=1.5)
-GROUP.add("status", "`git status` of 3,000 files", git_status, [LOCAL], aim=2)
+# The kernel keeps the attributes of listed files for 5 s.
+GROUP.add("ls", "`ls -l` of 20,000 names again at once", list_again, [LOCAL], aim=1.5)
+GROUP.add("ls-later", "`ls -l` again 6 s later", functools.partial(list_again, pause_s=6), [LOCAL],
+          aim=1.5, runs=1)
+GROUP.add("status", "`git status` of 3,000 files again at once", git_status, [LOCAL], aim=2)
+GROUP.add("status-later", "`git status` again 6 s later", functools.partial(git_status, pause_s=6), [LOCAL],
+          aim=2, runs=1)
 GROUP.add("write", "`cp` of 128 MiB", copy_in)
 GROUP.add("read", "a first read of 128 MiB on B", read_out)
 GROUP.add("pread", "a first read of 4 KiB at random on B", random_reads(mapped=False), runs=1)

@@ -13,7 +13,7 @@ from .rows import KIB, Group, Site, Trial, Work, expect, need
 
 GNU = "GNU's tools"
 TEXT_BYTES = 20_000_000
-PIPELINES = {"count": r"tr -s ' ' '\n' | sort --parallel=2 -S1G | uniq -c", "sort": "sort --parallel=2 -S1G"}
+PIPELINES = {"count": r"tr -s ' ' '\n' | sort -S1G | uniq -c", "sort": "sort -S1G"}
 
 
 class Inputs:

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import multiprocessing
 import multiprocessing.synchronize
+import os
 import pathlib
 import threading
 from typing import Any, Callable, ContextManager, Iterator
@@ -64,7 +65,21 @@ def sqlite(path: pathlib.Path) -> Iterator[Prepare]:
         yield statements_of(database)
 
 
+@contextlib.contextmanager
+def default_shared_cache() -> Iterator[None]:
+    """The cache's file outlives the cluster, and nobody would use it again."""
+    os.environ.pop("CAIRN_SQLITE_SHARED_CACHE", None)
+    folder = pathlib.Path(f"/dev/shm/cairn-sqlite-{os.geteuid()}")
+    before = set(folder.glob("*"))
+    try:
+        yield
+    finally:
+        for file in set(folder.glob("*")) - before:
+            file.unlink(missing_ok=True)
+
+
 def on_volume(site: Site) -> Database:
+    site.stack.enter_context(default_shared_cache())
     link = Volume(site.stack.enter_context(site.make(Cluster)), "bench").link()
     return Database(site, lambda: sqlite(link))
 

@@ -162,7 +162,7 @@ def connections(tree: Tree, trial: Trial) -> None:
 
 
 # Java compiles its code while it runs.
-GROUP = Group[Tree]("zookeeper", "nodes", {OURS: Tree, ZOOKEEPER: start_zookeeper}, 20, warm_ups_s={ZOOKEEPER: 4})
+GROUP = Group[Tree]("zookeeper", "nodes", {OURS: Tree, ZOOKEEPER: start_zookeeper}, 20, warm_ups_s={ZOOKEEPER: 8})
 GROUP.add("sets", "a set, 64 x 8", calls("zk-set", 10_000, MANY))
 GROUP.add("gets", "a get, 64 x 8", calls("zk-get", 30_000, MANY))
 GROUP.add("set", "a lone set", calls("zk-set", 300, LONE))
