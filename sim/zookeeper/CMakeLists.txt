@@ -10,4 +10,4 @@ cairn_plug_in(cairn-sim cairn_sim_zookeeper)
 
 cairn_seeds(zookeeper 26 245 --zookeeper)
 cairn_seeds(zookeeper_lanes 4 25 --zookeeper --group-loops 4)
-cairn_pinned_seed(zookeeper_old_watch 54 "a waiter gets an event from its last round" --zookeeper)
+cairn_pinned_seed(zookeeper_old_watch 394 "a waiter gets an event from its last round" --zookeeper)
