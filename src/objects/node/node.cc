@@ -302,21 +302,19 @@ bool HostedNode::MaybeUpgradeLedger(const pb::LedgerState& state) {
 bool HostedNode::MayRetireOldTokens() {
   if (serving_->group.replica().leader() == kNobody) return false;
   const member::ClusterState& cluster = host_.cluster();
-  const auto is_old = [&](NodeId id) {
-    const auto speaks = cluster.speaks.find(id);
-    const std::optional<membership::Member> other = cluster.Find(id);
-    return id != options_.self && other && !other->is_witness && speaks != cluster.speaks.end() &&
-           speaks->second.highest == version::kSixth;
-  };
+  // After a start, the default store may not have replayed the members' versions yet. And the leader
+  // may connect before an old member does.
+  const bool may_connect = env_.executor.Now() - started_ < kTimeToConnect;
+  if (cluster.agreed < (may_connect ? version::kSeventh : version::kSixth)) return false;
   has_old_tokens_ = std::ranges::any_of(host_.peer_stats(), [&](const transport::PeerStats& peer) {
-    return peer.connected && is_old(peer.peer);
+    const auto speaks = cluster.speaks.find(peer.peer);
+    const std::optional<membership::Member> other = cluster.Find(peer.peer);
+    return peer.connected && other && !other->is_witness && speaks != cluster.speaks.end() &&
+           speaks->second.highest == version::kSixth;
   });
-  // After a start, the leader may connect before an old member does.
-  const bool may_connect = env_.executor.Now() - started_ < kTimeToConnect &&
-                           std::ranges::any_of(cluster.members, is_old, &membership::Member::id);
   if (has_old_tokens_ && errors_.Allow(env_.executor.Now()))
     log::Error("this member serves no objects", {{"reason", kOldTokensAdvice}});
-  return cluster.serves && !has_old_tokens_ && !may_connect;
+  return cluster.serves && !has_old_tokens_;
 }
 
 // Its secret counts only if the members have none yet.
