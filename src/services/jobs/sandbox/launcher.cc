@@ -189,6 +189,8 @@ int RunLauncher() {
   // Anywhere else, KillAllOthers would end all processes of this user.
   if (::getpid() != 1 || ::prctl(PR_SET_DUMPABLE, 0UL) != 0) return 2;
   ::prctl(PR_SET_NAME, "launcher");
+  // Programs share this group, and their `kill 0` must not reach bwrap. Its death still ends this one.
+  if (::setpgid(0, 0) != 0) return 2;
   ::close(kBinaryDescriptor);
   const std::optional<LauncherMessage> shares_network = ReceiveMessage(kSocketDescriptor);
   if (!shares_network) return 1;

@@ -9,6 +9,7 @@
 #include <array>
 #include <filesystem>
 
+#include "src/services/jobs/programs/piped_child.h"
 #include "src/services/jobs/programs/shipping.h"
 #include "src/services/jobs/sandbox/launcher.h"
 
@@ -98,10 +99,13 @@ TEST_F(KeptSandboxTest, TheNextProgramFindsNoProcessAndNoFile) {
 }
 
 TEST_F(KeptSandboxTest, NoProgramRunsTheBinaryOfTheWorker) {
-  spec_.reducer = {Step::Kind::kProgram, "itself", {"/proc/self/exe", "--help"}};
-  const auto program = programs_->Start(Role::kReducer, progress_);
-  ASSERT_EQ(program.status(), OkStatus());
-  EXPECT_THAT(Finish(**program), HasSubstr("niceness"));
+  env::posix::ChildOptions options;
+  options.program = "/proc/self/exe";
+  options.argv = {"itself",
+                  "--gtest_list_tests"};  // this binary would end with 0, and nice refuses it
+  const Status ran =
+      RunPipedChild(std::move(options), {.subject = "it", .confinement = cell_.get()}, progress_);
+  EXPECT_THAT(ran.message(), HasSubstr("status 125"));
 }
 
 TEST_F(KeptSandboxTest, AProgramMayBeginASession) {
