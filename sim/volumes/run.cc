@@ -500,11 +500,14 @@ class VolumesRun final : public Simulation {
     if (!AwaitSuccessor(term)) return false;
     world_.network().HealAll();
     world_.RunFor(Grace() / 5);
+    // A member that has just restarted may hold a request for an election timeout.
+    const bool may_hold =
+        cluster_.host(leader).process() != nullptr && Grace() < 2 * options_.election;
     if (!dies) first.host->process()->Resume();
     if (!AwaitIdle(first) || !AwaitIdle(second)) return false;
     if (cluster_.host(leader).observed() == nullptr) cluster_.Start(leader);
-    // With slow syncs, the first writer's commit may take longer than the second waits.
-    if (!builds || dies || options_.world.disk.sync_max > milliseconds(10))
+    // Then, or with slow syncs, the first writer's commit may take longer than the second waits.
+    if (!builds || dies || may_hold || options_.world.disk.sync_max > milliseconds(10))
       return violations_.empty();
     for (const Status& status : {first.program->last(), second.program->last()}) {
       if (!status.ok())
