@@ -19,7 +19,7 @@ class ChainsTest : public testing::Test {
   }
   void Start() {
     StartChains(
-        chains_, [this](const Link& link, auto reply) { under_way_[link.path] = reply; },
+        chains_, [this](const Link& link, auto reply) { under_way_[link.path] = std::move(reply); },
         [this](const Status& s) { end_ = s; });
   }
   void Answer(const std::string& path, const Result<std::string>& answer = std::string()) {
