@@ -19,6 +19,7 @@ void JudgeClaims(const WebToken& token) {
     provider.user_claim = claim;
     const Result<auth::SignOn> sign_on = ReadClaims(token, provider, /*now=*/1000);
     if (!sign_on.ok()) continue;
+    CHECK(NoRole(token, provider, *sign_on).message().find('\n') == std::string::npos);
     // A name must not pass for a local user, begin a password, or widen a policy's resource.
     CHECK(sign_on->user.starts_with("corp~"), sign_on->user);
     CHECK(sign_on->user.find_first_of(":/*?$ \r\n") == std::string::npos, sign_on->user);

@@ -7,6 +7,7 @@ import secrets
 import subprocess
 import threading
 import time
+import urllib.parse
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
@@ -32,9 +33,16 @@ class Issuer(http.server.ThreadingHTTPServer):
             if self.server.away:
                 return
             text = json.dumps({"keys": self.server.published} if self.path == "/keys" else
-                              {"issuer": self.server.url, "jwks_uri": f"{self.server.url}/keys"})
+                              {"issuer": self.server.url, "jwks_uri": f"{self.server.url}/keys",
+                               "authorization_endpoint": self.server.url, "token_endpoint": self.server.url,
+                               "scopes_supported": ["openid", "profile", "email"]})
             chunks = "".join(f"{len(piece):x}\r\n{piece}\r\n" for piece in (text[:9], text[9:], ""))
             self.wfile.write(f"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}".encode())
+
+        def do_POST(self):
+            form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["content-length"])).decode()))
+            text = json.dumps({"error": "invalid_client", "error_description": f"no code for {form['redirect_uri']}"})
+            self.wfile.write(f"HTTP/1.1 401 Unauthorized\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), self.Handler)

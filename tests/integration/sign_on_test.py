@@ -30,6 +30,7 @@ from s3_events import Receiver, subscribe
 
 DENIED, ENDED, BAD_TOKEN = "403 AccessDenied", "400 ExpiredToken", "400 InvalidIdentityToken"
 SECRET = "a secret: 100%"
+OF_KMS = {"Effect": "Allow", "Action": ["kms:*"], "Resource": "*", "Condition": {"ArnLike": {"kms:ViaService": "s3.*"}}}
 
 
 def statement(effect, action, *resources, **more):
@@ -83,6 +84,7 @@ class SignOn(unittest.TestCase):
             "corp": {**people, "client-id": "public"},
             "partner": {**people, "client-id": "confidential", "client-secret-file": f"{cluster.folder}/client"},
             "ci": {**programs, "audience": "cairn"}, "named": {**programs, "audience": "named", "user-claim": "name"},
+            "mock": {**programs, "client-id": "mock", "login-on-localhost": True},
             "brief": {**programs, "audience": "brief", "lifetime": "3s"}}))
         script = pathlib.Path(__file__).resolve().parent / "node/provider.js"
         provider = Process("provider", [shutil.which("node"), script, str(port), cls.console, SECRET],
@@ -136,7 +138,8 @@ class SignOn(unittest.TestCase):
         narrow = policy(statement("Allow", ["s3:PutObject", "s3:GetObject", "s3:DeleteObject"], "data/a/*"),
                         statement("Allow", "s3:ListBucket", "data", Condition={"StringLike": {"s3:prefix": "a/*"}}),
                         statement("Deny", "s3:DeleteObject", "data/a/kept"),
-                        {"Effect": "Allow", "Action": "kms:Decrypt", "Resource": "arn:aws:kms:::key/1"})
+                        {"Effect": "Allow", "Action": "kms:Decrypt", "Resource": "arn:aws:kms:::key/1"},
+                        OF_KMS, {**OF_KMS, "Effect": "Deny"})
         with boto_client(self.cluster.url(), self.cluster.key, service="sts") as sts:
             key = key_in(sts.assume_role(RoleArn=ROLE, RoleSessionName="test", Policy=narrow))
         client = self.using(key)
@@ -161,6 +164,7 @@ class SignOn(unittest.TestCase):
         wide, narrow = self.assume(parent), self.assume(parent, Policy=policy(statement("Allow", "s3:*", "data/a/*")))
         self.expect("200", wide.get("data/secret"), wide.get("_cairn/jobs"), narrow.get("data/a/kept"))
         self.expect(DENIED, wide.put("data/a/k"), narrow.put("data/a/k"), self.ask(narrow), self.ask(wide))
+        self.expect(DENIED, self.assume(parent, Policy=policy(OF_KMS)).get("data/secret"))
         self.assertEqual(narrow.get("_cairn/jobs").status, 403)
         # The gateway knows the secret each time, and must not be content with that.
         for outcome, key in ((ENDED, narrow.key._replace(token=wide.key.token)),
@@ -178,7 +182,8 @@ class SignOn(unittest.TestCase):
         for parameters in ({"DurationSeconds": 899}, {"PolicyArns.member.1.arn": "a"}, {"Policy": "x" * 33_000}):
             self.expect("400 ValidationError", self.ask(self.s3, **parameters))
         for wrong in (statement("Allow", "s3:*", "*", Principal="*"), statement("Deny", "s3:GetObjekt", "*"),
-                      statement("Deny", "s3:*", Resource="data/*"), statement("Allow", "s3:*", "x" * 5000)):
+                      statement("Deny", "s3:*", Resource="data/*"), statement("Allow", "s3:*", "x" * 5000),
+                      statement("Deny", "*:*", "*"), {**OF_KMS, "Action": ["kms:*", "s3:*"]}):
             self.expect("400 MalformedPolicyDocument", self.ask(self.s3, Policy=policy(wrong)))
         changed = self.s3.sts(Policy=policy(statement("Allow", "s3:*", "data/a/*")))
         changed.body = changed.body.replace(b"Policy", b"Unread")
@@ -217,11 +222,12 @@ class SignOn(unittest.TestCase):
     def test_roles_follow_the_newest_token(self):
         older = self.issuer.token("ben", "staff", iat=time.time() - 100)
         user, password, key = log_in(self.cluster, older)
+        self.expect(BAD_TOKEN, self.trade(self.issuer.token("ben", groups=None, _claim_names={"groups": "src1"})))
         self.using(key).put("data/ben").ok()
         for token in (self.issuer.token("ben", "readers"), older):
             self.using(self.trade(token).temporary_key()).get("data/ben").ok()
             self.expect(DENIED, self.using(key).put("data/ben"))
-        self.expect(DENIED, self.trade(self.issuer.token("ben")), self.using(key).get("data/ben"))
+        self.expect(DENIED, self.trade(self.issuer.token("ben", groups=None)), self.using(key).get("data/ben"))
         self.users("rm", user, "--yes")
         self.trade(self.issuer.token("ben", "staff")).ok()
         self.expect(ENDED, self.using(key).get("data/ben"))
@@ -275,11 +281,21 @@ class SignOn(unittest.TestCase):
         self.assertEqual(answer.headers["access-control-allow-origin"], "*")
         self.expect(DENIED, client.put("data/fay"), client.get("other/a/fay"))
 
-    def begin(self, provider):
+    def begin(self, provider, redirect=None):
         def begun():
-            answer = post(f"{self.console}/sign-on/begin", provider=provider, redirect_uri=self.console)
+            answer = post(f"{self.console}/sign-on/begin", provider=provider, redirect_uri=redirect or self.console)
             return "url" in answer and answer
         return wait_for(begun, "the provider answers", explain=self.cluster.logs)
+
+    def test_scopes_redirects_and_the_providers_reason(self):
+        self.assertEqual(query_of(self.begin("mock")["url"])["redirect_uri"], self.console)
+        callback, renamed = "http://127.0.0.1:2378/callback", "http://localhost:2378/callback"
+        flow = self.begin("mock", callback)
+        asked = query_of(flow["url"])
+        self.assertEqual((asked["scope"], asked["redirect_uri"]), ("openid profile", renamed))
+        answer = post(f"{self.console}/sign-on/finish", provider="mock", redirect_uri=callback, code="x", **flow)
+        self.assertIn(f'"invalid_client": "no code for {renamed}"', answer["error"])
+        wait_for(lambda: renamed in self.cluster.members[0].log_text(), "the log has the reason")
 
     def test_real_clients_with_a_real_provider(self):
         flow = self.begin("corp")

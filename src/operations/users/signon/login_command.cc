@@ -66,8 +66,9 @@ class LoginClient {
       real_.loop().RunTurn(kLongestTurn);
     if (returned_.empty())
       return Status(StatusCode::kDeadlineExceeded, "nobody has signed on within 10 minutes");
-    if (const std::string error = TextOf(returned_, "error"); !error.empty())
-      return Status(StatusCode::kPermissionDenied, "the provider says " + Quoted(error));
+    if (!TextOf(returned_, "error").empty())
+      return Status(StatusCode::kPermissionDenied,
+                    "the provider says " + ProvidersReason(returned_));
     form.emplace_back("verifier", TextOf(*begun, "verifier"));
     for (const char* name : {"code", "iss"}) form.emplace_back(name, TextOf(returned_, name));
     return Ask("finish", form);

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "src/base/quoted.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/request.h"
 
@@ -50,6 +51,19 @@ inline std::string TextOf(const boost::json::value* value) {
 }
 inline std::string TextOf(const Json& object, const char* name) {
   return TextOf(object.if_contains(name));
+}
+
+// For a message: a text that a client or a provider has chosen.
+inline std::string Excerpt(std::string_view text, size_t most_bytes = 100) {
+  return Quoted(text.substr(0, most_bytes)) + (text.size() > most_bytes ? "..." : "");
+}
+
+// The error in a provider's answer or redirect (RFC 6749). Only its description tells an expired
+// secret from a wrong one.
+inline std::string ProvidersReason(const auto& answer) {
+  const std::string description = TextOf(answer, "error_description");
+  return Excerpt(TextOf(answer, "error")) +
+         (description.empty() ? "" : ": " + Excerpt(description, 600));
 }
 
 }  // namespace cairn::signon

@@ -33,12 +33,36 @@ bool HaveSameServer(const std::string& first, const std::string& second) {
   return a.ok() && b.ok() && a->server == b->server;
 }
 
-bool TakesBasicLogin(const Json& discovery) {
-  const auto* methods = discovery.if_contains("token_endpoint_auth_methods_supported");
-  return methods == nullptr || !methods->is_array() ||
-         std::ranges::any_of(methods->get_array(), [](const boost::json::value& method) {
-           return TextOf(&method) == "client_secret_basic";
-         });
+// A provider may leave such a list out, and then counts as having the item.
+bool Supports(const Json& discovery, const char* list, std::string_view item) {
+  const auto* items = discovery.if_contains(list);
+  return items == nullptr || !items->is_array() ||
+         std::ranges::any_of(items->get_array(),
+                             [&](const boost::json::value& each) { return TextOf(&each) == item; });
+}
+
+// Some providers refuse a scope that the client was not given, so this asks for no spare one.
+std::string ScopesFor(const ProviderSettings& settings, const Json& discovery) {
+  if (!settings.scopes.empty()) return settings.scopes;
+  const auto uses = [&](std::string_view claim) {
+    return settings.user_claim == claim || settings.roles_claim == claim;
+  };
+  std::string scopes = "openid";
+  // Authentik sends the groups with the profile.
+  if ((uses("groups") || uses("preferred_username") || uses("oid")) &&
+      Supports(discovery, "scopes_supported", "profile"))
+    scopes += " profile";
+  if (uses("email") && Supports(discovery, "scopes_supported", "email")) scopes += " email";
+  return scopes;
+}
+
+// The console keeps its address, because its tab has the flow's state only under that origin.
+std::string RedirectOf(const ProviderSettings& settings, const CodeFlow& flow) {
+  constexpr std::string_view kLoopback = "http://127.0.0.1:";
+  const std::string& uri = flow.redirect_uri;
+  const bool renamed =
+      settings.login_on_localhost && uri.starts_with(kLoopback) && uri.ends_with("/callback");
+  return renamed ? "http://localhost:" + uri.substr(kLoopback.size()) : uri;
 }
 
 }  // namespace
@@ -121,11 +145,10 @@ env::Routine<Result<Json>> Provider::Fetch(const std::string& url, const std::st
   }
   Json document = ParseJson(answer->body);
   if (answer->status == 200) co_return document;
-  if (!form.empty() && answer->status < 500 && document.contains("error")) {
-    co_return Status(StatusCode::kUnauthenticated,
-                     "the provider refuses the code: " + Quoted(TextOf(document, "error")));
-  }
-  co_return Away(url + " answers with the status " + std::to_string(answer->status));
+  const std::string reason = document.contains("error") ? ": " + ProvidersReason(document) : "";
+  if (!form.empty() && answer->status < 500 && !reason.empty())
+    co_return Status(StatusCode::kUnauthenticated, "the provider refuses the code" + reason);
+  co_return Away(url + " answers with the status " + std::to_string(answer->status) + reason);
 }
 
 env::Routine<Status> Provider::FetchKeys() {
@@ -150,7 +173,8 @@ env::Routine<Status> Provider::FetchKeys() {
   const Result<Json> set = co_await Fetch(url, authorization, no_form);
   if (!set.ok()) co_return set.status();
   const boost::json::value* const keys = set->if_contains("keys");
-  if (keys == nullptr || !keys->is_array()) co_return Away(url + " has no list of keys");
+  if (keys == nullptr || !keys->is_array())
+    co_return Away(url + " has no list of keys; give the client a signing key at the provider");
   keys_ = KeySet(keys->get_array());
   fetched_ = env_.executor.Now();
   co_return OkStatus();
@@ -204,8 +228,8 @@ env::Routine<Result<std::string>> Provider::LoginUrl(const CodeFlow& flow) {
   Form query;
   query.emplace_back("response_type", "code");
   query.emplace_back("client_id", settings_.client_id);
-  query.emplace_back("redirect_uri", flow.redirect_uri);
-  query.emplace_back("scope", settings_.scopes);
+  query.emplace_back("redirect_uri", RedirectOf(settings_, flow));
+  query.emplace_back("scope", ScopesFor(settings_, discovery_));
   query.emplace_back("state", flow.State());
   query.emplace_back("nonce", flow.Nonce());
   query.emplace_back("code_challenge_method", "S256");
@@ -223,10 +247,11 @@ env::Routine<Result<WebToken>> Provider::Redeem(const CodeFlow& flow, const std:
   Form form;
   form.emplace_back("grant_type", "authorization_code");
   form.emplace_back("code", code);
-  form.emplace_back("redirect_uri", flow.redirect_uri);
+  form.emplace_back("redirect_uri", RedirectOf(settings_, flow));
   form.emplace_back("code_verifier", flow.verifier);
   std::string authorization;
-  if (!secret->empty() && TakesBasicLogin(discovery_)) {
+  if (!secret->empty() &&
+      Supports(discovery_, "token_endpoint_auth_methods_supported", "client_secret_basic")) {
     authorization = "Basic " + s3::Base64(Escaped(settings_.client_id) + ':' + Escaped(*secret));
   } else {
     form.emplace_back("client_id", settings_.client_id);
@@ -234,7 +259,13 @@ env::Routine<Result<WebToken>> Provider::Redeem(const CodeFlow& flow, const std:
   }
   const std::string body = EncodeForm(form);
   const Result<Json> answer = co_await Fetch(*url, authorization, body);
-  if (!answer.ok()) co_return answer.status();
+  if (!answer.ok()) {
+    // The person sees this too, but only an operator can renew the client's secret.
+    if (refusals_.Allow(env_.executor.Now()))
+      log::Warn("an identity provider gives no token",
+                {{"provider", settings_.name}, {"error", answer.status()}});
+    co_return answer.status();
+  }
   if (!answer->contains("id_token"))
     co_return Away("it gives no ID token; scopes must have openid");
   Result<WebToken> token = WebToken::Parse(TextOf(*answer, "id_token"));

@@ -62,7 +62,7 @@ class Provider {
   KeySet keys_;
   std::optional<env::Time> tried_, fetched_;
   Status last_fetch_;
-  env::LogLimit warnings_;
+  env::LogLimit warnings_, refusals_;
   std::vector<env::Task> waiters_;
   env::RoutineSet<int> refreshing_;
 };

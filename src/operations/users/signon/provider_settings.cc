@@ -26,6 +26,7 @@ constexpr auto kTextSettings =
         {"issuer", &ProviderSettings::issuer},
         {"keys-url", &ProviderSettings::keys_url},
         {"roles-claim", &ProviderSettings::roles_claim},
+        {"roles-separator", &ProviderSettings::roles_separator},
         {"scopes", &ProviderSettings::scopes},
         {"user-claim", &ProviderSettings::user_claim},
     });
@@ -61,10 +62,13 @@ Status ReadSetting(const YAML::Node& key, const YAML::Node& value, ProviderSetti
   if (name == "roles") return ReadRoles(value, provider);
   if (!value.IsScalar() || value.Scalar().empty())
     return FaultAt(key.Mark(), name + " needs one value");
-  if (name == "insecure-http") {
-    provider->insecure_http = value.as<bool>();
+  if (name == "insecure-http" || name == "login-on-localhost") {
+    (name == "insecure-http" ? provider->insecure_http : provider->login_on_localhost) =
+        value.as<bool>();
     return OkStatus();
   }
+  if (name == "roles-separator" && value.Scalar().size() != 1)
+    return FaultAt(key.Mark(), "roles-separator is one character, such as \",\"");
   if (name == "lifetime") {
     provider->lifetime = config::ParseDuration(value.Scalar()).value_or(env::Duration(0));
     const bool fits =

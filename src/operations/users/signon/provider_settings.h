@@ -19,12 +19,14 @@ struct ProviderSettings {
   std::string audience;   // tokens may name this, or the client
   std::string client_secret_file, bearer_token_file, ca_file;
   std::string keys_url;  // empty: the one that the provider names
-  std::string scopes = "openid";
+  std::string scopes;    // empty: those that the two claims need
   std::string user_claim = "sub";
   std::string roles_claim = "groups";
+  std::string roles_separator;                    // one character, or empty
   std::multimap<std::string, std::string> roles;  // by a value of that claim, which may end with *
   env::Duration lifetime = std::chrono::hours(12);
   bool insecure_http = false;
+  bool login_on_localhost = false;
 };
 
 // InvalidArgument names the line.

@@ -49,12 +49,6 @@ Status TooManySignOns() {
   return {StatusCode::kUnavailable, "too many sign-ons at once; try again"};
 }
 
-Status NoRole(const auth::SignOn& sign_on, const ProviderSettings& provider) {
-  return {StatusCode::kPermissionDenied,
-          "the claim " + Quoted(provider.roles_claim) + " gives " + Quoted(sign_on.user) +
-              " no role; an operator must map it in --oidc-file to a role that exists"};
-}
-
 void AuditSignOn(const auth::SignOn& sign_on, std::string_view peer) {
   std::vector<std::string> roles = sign_on.roles;
   for (std::string& role : roles) role = Quoted(role);
@@ -175,7 +169,7 @@ class SignOnService final : public frontend::Running {
     if (!sign_on.ok()) return sign_on;
     // A public provider gives tokens to everybody, and these must not reach the log.
     if (sign_on->roles.empty() && group->directory().FindUser(sign_on->user) == nullptr)
-      return NoRole(*sign_on, provider);
+      return NoRole(token, provider, *sign_on);
     sign_on->terms.until = static_cast<uint64_t>(*reached + std::min(longest, provider.lifetime) /
                                                                 env::milliseconds(1));
     sign_on->secret = DrawSecret();
@@ -197,7 +191,7 @@ class SignOnService final : public frontend::Running {
       clients_.user_copies().Await(executor_.Now() + kWaitForCopies, copied.Setter());
       std::ignore = co_await copied;
     }
-    if (secret->empty()) co_return NoRole(*sign_on, provider.settings());
+    if (secret->empty()) co_return NoRole(token, provider.settings(), *sign_on);
     const SignedOn who{sign_on->user, *secret, static_cast<int64_t>(sign_on->terms.until)};
     co_return who;
   }

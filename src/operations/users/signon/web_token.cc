@@ -6,6 +6,7 @@
 #include <openssl/param_build.h>
 
 #include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -113,13 +114,64 @@ bool MatchesValue(std::string_view pattern, std::string_view value) {
                                 : value == pattern;
 }
 
+// Zitadel sends an object for each role, under the role's name.
+void AddRoleNames(const boost::json::value& value, std::vector<std::string>* names) {
+  if (!value.is_object()) return names->push_back(TextOf(&value));
+  for (const auto& member : value.get_object()) {
+    if (member.value().is_object()) names->emplace_back(member.key());
+  }
+}
+
+std::vector<std::string> RoleValues(const Json& claims, const ProviderSettings& provider) {
+  const boost::json::value* const claim = FindClaim(claims, provider.roles_claim);
+  std::vector<std::string> names;
+  if (claim == nullptr) return names;
+  AddRoleNames(*claim, &names);
+  if (claim->is_array()) {
+    for (const boost::json::value& item : claim->get_array()) AddRoleNames(item, &names);
+  }
+  if (!provider.roles_separator.empty()) {
+    for (const std::string& list : std::exchange(names, {})) {
+      for (const std::string_view name : Split(list, provider.roles_separator[0]))
+        names.emplace_back(Trim(name));
+    }
+  }
+  std::erase(names, std::string());
+  return names;
+}
+
+// The provider has the claim's values, but has not sent them (OpenID Connect Core, 5.6.2).
+bool IsLeftOut(const Json& claims, const std::string& claim) {
+  const boost::json::value* const names = claims.if_contains("_claim_names");
+  return names != nullptr && names->is_object() &&
+         std::ranges::any_of(names->get_object(), [&](const auto& member) {
+           return (claim + '.').starts_with(std::string(member.key()) + '.');
+         });
+}
+
+std::string ExcerptOfList(std::vector<std::string> texts) {
+  constexpr size_t kMostShown = 30;
+  const size_t more = std::max(texts.size(), kMostShown) - kMostShown;
+  texts.resize(texts.size() - more);
+  for (std::string& text : texts) text = Excerpt(text);
+  return Join(texts, ", ") + (more == 0 ? "" : " and " + std::to_string(more) + " more");
+}
+
+// Only their names: the values are personal, and refusals reach the audit log.
+std::string ClaimsIn(const Json& claims) {
+  std::vector<std::string> names;
+  for (const auto& member : claims) names.emplace_back(member.key());
+  return "the token has the claims " + ExcerptOfList(std::move(names));
+}
+
 }  // namespace
 
 Result<WebToken> WebToken::Parse(std::string_view text) {
   if (text.size() > kMostTokenBytes) return BadToken("it has more than 20,000 bytes");
   text = text.substr(0, text.find_last_not_of(" \r\n") + 1);  // clients send a file as it is
   const std::vector<std::string_view> parts = Split(text, '.');
-  if (parts.size() != 3) return BadToken("it is not a signed JSON web token; send the ID token");
+  if (parts.size() != 3)
+    return BadToken("it is not a signed JSON web token; send the ID token, without encryption");
   const Json header = ParseJson(auth::FromBase64(parts[0]).value_or(""));
   WebToken token{.algorithm = TextOf(header, "alg"),
                  .key_id = TextOf(header, "kid"),
@@ -128,7 +180,8 @@ Result<WebToken> WebToken::Parse(std::string_view text) {
                  .claims = ParseJson(auth::FromBase64(parts[1]).value_or(""))};
   // With HS256, the provider's public key would serve anybody as the secret.
   if (token.algorithm.starts_with("HS") || !auth::CheckSigningMethod(token.algorithm).ok())
-    return BadToken("its algorithm must be EdDSA, or RS, PS or ES with 256, 384 or 512");
+    return BadToken("its algorithm must be EdDSA, or RS, PS or ES with 256, 384 or 512, and is " +
+                    Excerpt(token.algorithm) + "; give the client a signing key at the provider");
   if (header.contains("crit")) return BadToken("its header has an extension (crit)");
   return token;
 }
@@ -196,24 +249,58 @@ Result<auth::SignOn> ReadClaims(const WebToken& token, const ProviderSettings& p
   if ((provider.user_claim == "email" || provider.roles_claim == "email") &&
       !(verified != nullptr && verified->is_bool() ? verified->get_bool()
                                                    : TextOf(verified) == "true"))
-    return BadToken("its claim email_verified is not true; choose another claim than email");
+    return BadToken("its claim email_verified is not true; choose another claim than email; " +
+                    ClaimsIn(claims));
 
   const std::string name = TextOf(FindClaim(claims, provider.user_claim));
   auth::SignOn sign_on;
   sign_on.user = UserNameOf(provider, name);
   if (name.empty() || sign_on.user.size() > kMostUserBytes) {
     return BadToken("its claim " + Quoted(provider.user_claim) +
-                    " is missing or too long; check user-claim and scopes");
+                    " is missing or too long; check user-claim and scopes; " + ClaimsIn(claims));
+  }
+  // Taken for a token without groups, it would end the roles of the person's running sign-ons.
+  if (IsLeftOut(claims, provider.roles_claim)) {
+    return BadToken("the provider has left the claim " + Quoted(provider.roles_claim) +
+                    " out (_claim_names), as Entra ID does above 200 groups; let it send only the "
+                    "groups that are assigned to the application, or use its roles");
   }
   sign_on.terms.subject = auth::View(auth::HmacSha256(provider.issuer, subject));
   sign_on.terms.issued = static_cast<uint64_t>(*issued);
-  for (const std::string& value : token.Values(provider.roles_claim)) {
+  for (const std::string& value : RoleValues(claims, provider)) {
     for (const auto& [pattern, role] : provider.roles) {
       if (MatchesValue(pattern, value) && std::ranges::count(sign_on.roles, role) == 0)
         sign_on.roles.push_back(role);
     }
   }
   return sign_on;
+}
+
+Status NoRole(const WebToken& token, const ProviderSettings& provider,
+              const auth::SignOn& sign_on) {
+  const auto refuse = [&](const std::string& why) {
+    return Status(StatusCode::kPermissionDenied, "the claim " + Quoted(provider.roles_claim) +
+                                                     " gives " + Quoted(sign_on.user) +
+                                                     " no role; " + why);
+  };
+  if (!sign_on.roles.empty()) {
+    return refuse("it maps to " + ExcerptOfList(sign_on.roles) +
+                  ", but no such role exists, or a newer token has taken it away; see "
+                  "`cairn user ls`");
+  }
+  const boost::json::value* const claim = FindClaim(token.claims, provider.roles_claim);
+  if (claim == nullptr) {
+    return refuse(
+        "it is missing, so check roles-claim, scopes, and the person's groups at the provider; " +
+        ClaimsIn(token.claims));
+  }
+  const std::vector<std::string> values = RoleValues(token.claims, provider);
+  if (values.empty())
+    return refuse("it has no names, but " + Excerpt(boost::json::serialize(*claim), 300));
+  const bool may_be_list = provider.roles_separator.empty() && values.size() == 1 &&
+                           values[0].find(',') != std::string::npos;
+  return refuse("an operator must map it in --oidc-file; it has " + ExcerptOfList(values) +
+                (may_be_list ? "; if that is a list, set roles-separator" : ""));
 }
 
 }  // namespace cairn::signon

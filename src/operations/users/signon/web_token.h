@@ -54,6 +54,9 @@ class KeySet {
 Result<auth::SignOn> ReadClaims(const WebToken& token, const ProviderSettings& provider,
                                 int64_t now);
 
+// PermissionDenied, for a result of ReadClaims that gives no role. It shows what the token has.
+Status NoRole(const WebToken& token, const ProviderSettings& provider, const auth::SignOn& sign_on);
+
 inline Status BadToken(const std::string& why) {
   return {StatusCode::kUnauthenticated, "the token is refused: " + why};
 }

@@ -38,6 +38,40 @@ TEST(WebTokens, OnlyTheSettingsGiveRoles) {
               ElementsAre("root"));
 }
 
+TEST(WebTokens, RolesComeInSeveralShapes) {
+  const auto root = ElementsAre("root");
+  EXPECT_THAT(Judged(R"("groups": {"admins": {"17": "example.com"}})")->roles, root);
+  EXPECT_THAT(Judged(R"("groups": [{"admins": {}}])")->roles, root);
+  EXPECT_THAT(Judged(R"("groups": {"admins": false})")->roles, IsEmpty());
+  // A name from LDAP has commas too, and one group's path may end with another's name.
+  EXPECT_THAT(Judged(R"("groups": ["logs,admins", "/admins"])")->roles, IsEmpty());
+  EXPECT_THAT(Judged(R"("groups": "logs, admins")", "  roles-separator: ','")->roles, root);
+}
+
+TEST(WebTokens, GroupsThatAreLeftOutAreNotTakenForNone) {
+  const std::string marked = R"("_claim_names": {"groups": "src1"}, "groups2": "admins")";
+  EXPECT_THAT(Judged(marked).status().message(), HasSubstr("_claim_names"));
+  EXPECT_FALSE(Judged(marked, "  roles-claim: groups.own").ok());
+  EXPECT_THAT(Judged(marked, "  roles-claim: groups2")->roles, ElementsAre("root"));
+}
+
+TEST(WebTokens, ARefusalShowsWhatTheTokenHas) {
+  const auto refusal = [](const std::string& claims) {
+    WebToken token;
+    token.claims = ParseJson("{" + claims + "}");
+    return NoRole(token, ParseProviders(kSettings)->at(0), *Judged(claims)).message();
+  };
+  EXPECT_THAT(refusal(R"("groups": ["/a", "b\n"])"), HasSubstr(R"(it has "/a", "b\n")"));
+  EXPECT_THAT(refusal(R"("groups": "a,b")"), HasSubstr("set roles-separator"));
+  EXPECT_THAT(refusal(R"("groups": [7])"), HasSubstr(R"(no names, but "[7]")"));
+  EXPECT_THAT(refusal(R"("groups": "admins")"), HasSubstr(R"(it maps to "root")"));
+  EXPECT_THAT(refusal(R"("roles": "a")"), HasSubstr(R"(has the claims "roles")"));
+  std::string many = R"("groups": [)";
+  for (int i = 0; i < 200; ++i) many += '"' + std::string(500, 'x') + "\",";
+  EXPECT_THAT(refusal(many + "7]"), HasSubstr("and 170 more"));
+  EXPECT_LT(refusal(many + "7]").size(), 4000u);
+}
+
 TEST(WebTokens, AnAddressMustBeVerified) {
   const std::string by_email = "  user-claim: email";
   EXPECT_EQ(Judged(R"("email": "a@b", "email_verified": true)", by_email)->user, "corp~a@b");
@@ -64,7 +98,7 @@ TEST(WebTokens, OneForTheClientMustBeItsOwn) {
 
 TEST(Providers, AFaultNamesItsLine) {
   for (const std::string line :
-       {"  clientid: x", "  client-id: again", "  lifetime: 1y",
+       {"  clientid: x", "  client-id: again", "  lifetime: 1y", "  roles-separator: and",
         "  audience:", "  insecure-http: perhaps", "other: {issuer: https://a, audience: b}",
         "other: {issuer: http://a, audience: b, roles: {c: d}}",
         "a~b: {issuer: https://a, audience: b, roles: {c: d}}"}) {

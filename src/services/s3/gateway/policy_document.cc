@@ -73,6 +73,24 @@ size_t CountJsonMembers(std::string_view text) {
   return members;
 }
 
+// Such as kms:Decrypt. With a wildcard before the colon, it could be one of S3.
+bool IsOfAnotherService(const Json& action) {
+  if (!action.is_string()) return false;
+  const std::string lower = absl::AsciiStrToLower(action.get_string().c_str());
+  const size_t colon = lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-");
+  return colon != 0 && colon != lower.npos && lower[colon] == ':' && !lower.starts_with("s3:");
+}
+
+bool IsOnlyForOtherServices(const Json& statement) {
+  const auto* const members = statement.if_object();
+  if (members == nullptr || members->contains("NotAction")) return false;
+  const Json* const actions = members->if_contains("Action");
+  if (actions == nullptr) return false;
+  const auto* const list = actions->if_array();
+  return list == nullptr ? IsOfAnotherService(*actions)
+                         : !list->empty() && std::ranges::all_of(*list, IsOfAnotherService);
+}
+
 // Programs write one policy for S3 and other services, whose names have become empty patterns.
 // What matches nothing does no harm where it allows. Where it forbids, it may be misspelled.
 std::string FindSessionMisfit(const Statement& statement) {
@@ -174,6 +192,13 @@ class PolicyReader {
   }
 
   void ReadStatement(const Json& written, Statement* statement) {
+    if (for_session() && IsOnlyForOtherServices(written)) {
+      // Its conditions have that service's keys. It stays as one that matches nothing, so that
+      // the policy is never empty.
+      statement->set_everybody(true);
+      statement->add_actions("");
+      return statement->add_resources("");
+    }
     int effects = 0, principals = 0, actions = 0, resources = 0;
     for (const auto& [name, value] : Members("a Statement", written)) {
       const bool negated = name.starts_with("Not");
@@ -258,7 +283,8 @@ class PolicyReader {
     if (written == "*") return written;
     const std::string lower = absl::AsciiStrToLower(written);
     std::string pattern = lower.starts_with("s3:") ? lower.substr(3) : "";
-    if (for_session() && lower.find(':') != std::string::npos) return pattern;
+    if (for_session() && (lower.starts_with("s3:") || IsOfAnotherService(Json(lower.c_str()))))
+      return pattern;
     if (ActionsMatching(pattern).empty() && !IsForeignAction(pattern)) Unknown("action", written);
     return pattern;
   }
