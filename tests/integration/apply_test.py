@@ -9,6 +9,7 @@ import re
 import shlex
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import unittest
@@ -17,9 +18,11 @@ import needs
 
 needs.program("curl", "curl")
 
+from certificates import Authority
 from cluster import BINARY, PATIENCE_S, ROOT, Process, free_ports, run_cairn, wait_for
 from s3_client import Client, Key
 from s3_cluster import STEADY_MS, S3Cluster
+from s3_events import Receiver, subscribe
 from s3_manual import example
 
 PAGE = "../operating/apply.md"
@@ -392,6 +395,32 @@ class Standalone(unittest.TestCase):
         self.client("operator", "hush-docker").get("box").ok()
         self.assertEqual(self.client("minioadmin", "minioadmin").get("box").status, 403)
 
+    def test_minios_file_of_variables_and_its_folders(self):
+        for name in ("data/uploads", "data/full/inside", "data/Bad_Name", "certs/CAs", "certs/other.test"):
+            (self.folder / name).mkdir(parents=True)
+        (self.folder / "certs/other.test/public.crt").touch()
+        authority, tls = Authority(self.folder / "authority"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        authority.sign("hook")
+        tls.load_cert_chain(authority.path("hook.pem"), authority.path("hook.key"))
+        (self.folder / "certs/CAs/company.crt").symlink_to(authority.path("ca.pem"))
+        receiver = self.enterContext(Receiver(tls=tls))
+        (self.folder / "env").write_text('# its lines win\r\nexport MINIO_ROOT_USER="filed"\r\n\r\n'
+                                         "MINIO_BROWSER=Disabled\nMINIO_ROOT_PASSWORD='hush=filed'\nMINIO_OPTS=hush\n")
+        self.server = Process("standalone", [str(BINARY), *self.words, "-S", str(self.folder / "certs")],
+                              self.folder / "log")
+        self.addCleanup(self.server.kill)
+        self.start(MINIO_CONFIG_ENV_FILE=f"{self.folder}/env", MINIO_ROOT_USER="admin", MINIO_VOLUMES="/data",
+                   MINIO_REGION_NAME="elsewhere", MINIO_KMS_AUTO_ENCRYPTION="off", MINIO_STORAGE_CLASS_STANDARD="EC:0",
+                   MINIO_NOTIFY_WEBHOOK_ENABLE_APP=" enabled ", MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP=receiver.url)
+        s3 = self.client("filed", "hush=filed")
+        self.assertEqual(s3.get("").all("Buckets/Bucket/Name"), ["uploads"])
+        subscribe(s3, "uploads", "APP").ok()
+        s3.put("uploads/k").ok()
+        self.assertEqual([path for _, path in receiver.wait(1)], ["uploads/k"])
+        for named in ("data/full", "Bad_Name", "other.test", "without TLS", "MINIO_OPTS, MINIO_REGION_NAME"):
+            self.assertIn(named, self.server.log_text())
+        self.assertNotRegex(self.server.log_text(), f"hush|127.0.0.1:{self.ports[1]}")
+
     def test_a_refused_start_writes_nothing(self):
         (self.folder / "data/.minio.sys").mkdir(parents=True)
         for status, words, variables in ((1, "import-s3", {}), (2, "set both", {"MINIO_ROOT_USER": "abc"}),
@@ -399,6 +428,13 @@ class Standalone(unittest.TestCase):
                                          (2, "does not exist", {"MINIO_ROOT_USER_FILE": "access_key"}),
                                          (2, "closed", {"ETCD_LISTEN_CLIENT_URLS": "http://0.0.0.0:1"}),
                                          (2, "key rm", {"MINIO_API_ROOT_ACCESS": "off"}),
+                                         (2, "one copy", {"MINIO_VOLUMES": "/disk{1...4}"}),
+                                         (2, "one copy", {"MINIO_STORAGE_CLASS_STANDARD": "EC:2"}),
+                                         (2, "one copy", {"MINIO_DISTRIBUTED_MODE_ENABLED": "yes"}),
+                                         (2, "policies", {"MINIO_POLICY_PLUGIN_URL": "http://127.0.0.1:1"}),
+                                         (2, "--certs-dir", {"MINIO_SCHEME": "https"}),
+                                         (2, "on or off", {"MINIO_BROWSER": "never"}),
+                                         (2, "ENV_FILE", {"MINIO_CONFIG_ENV_FILE": f"{self.folder}/missing"}),
                                          (2, "encrypt", {"MINIO_KMS_SECRET_KEY": "a:b"})):
             done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})
             self.assertEqual((done.returncode, words in done.stderr), (status, True), done.stderr)

@@ -12,7 +12,7 @@ namespace cairn::declare {
 struct MinioSettings {
   Declaration declared;
   std::string address, console_address;  // [HOST]:PORT; the second may be empty
-  bool browser = true;
+  bool browser = true, needs_tls = false;
   std::vector<std::string> flags;  // of `cairn server`
   std::vector<std::string> warnings;
 };

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -23,6 +24,7 @@
 #include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/s3/protocol/names.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::cli {
@@ -73,9 +75,12 @@ class Standalone {
         return s;
     }
     LimitDefaultKey();
+    DeclareFolders();
     if (call_.Has("put-off-at")) return ApplyWhenWritable();
     if (Status s = CheckClientUrls(/*closed=*/HasLogin()); !s.ok()) return s;
-    if (Status s = ChoosePorts(); !s.ok()) return s;
+    const Result<bool> tls = ReadCertificates();
+    if (!tls.ok()) return tls.status();
+    if (Status s = ChoosePorts(*tls ? "https://" : "http://"); !s.ok()) return s;
     if (Status s = CheckNoMinioData(files_, folder_); !s.ok()) return client::Failed(s);
     if (Status s = MakeSocketFolder(sockets_); !s.ok()) return client::Failed(s);
     for (const std::string& warning : settings_.warnings) frontend::Complain(warning, 0);
@@ -106,6 +111,33 @@ class Standalone {
       settings_.warnings.emplace_back(
           "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are not set, so the root key stays as it is; in "
           "a new folder, both are minioadmin");
+    }
+  }
+
+  std::vector<std::string> NamesIn(const std::string& folder) {
+    Result<std::vector<std::string>> names = files_.List(folder);
+    return names.ok() ? *std::move(names) : std::vector<std::string>();
+  }
+
+  // Compose files make MinIO's buckets with mkdir.
+  void DeclareFolders() {
+    std::vector<declare::Bucket>& buckets = settings_.declared.buckets;
+    for (const std::string& name : NamesIn(folder_)) {
+      if (name.starts_with('.') || name.starts_with("cairn.") || name == "lost+found") continue;
+      const std::string path = folder_ + "/" + name;
+      const Result<std::vector<std::string>> inside = files_.List(path);
+      if (!inside.ok()) continue;
+      if (!inside->empty()) {
+        settings_.warnings.push_back("the folder " + Quoted(path) +
+                                     " is no bucket, and its files are not served; upload them");
+      } else if (const auto error = s3::CheckBucketName(name)) {
+        settings_.warnings.push_back("the folder " + Quoted(path) +
+                                     " is no bucket: " + error->message);
+      } else if (std::ranges::count(buckets, name, &declare::Bucket::name) == 0) {
+        declare::Bucket& bucket = buckets.emplace_back();
+        bucket.name = name;
+        bucket.where = path;
+      }
     }
   }
 
@@ -140,17 +172,37 @@ class Standalone {
     return 0;
   }
 
-  Status ChoosePorts() {
-    const std::string certs = Given("certs-dir", call_.Variable("HOME") + "/.minio/certs");
-    const bool has_certs = files_.Exists(certs + "/public.crt");
-    if (!has_certs && call_.Has("certs-dir"))
-      return Invalid("--certs-dir needs the files public.crt and private.key");
-    if (has_certs) {
+  // Returns whether S3's ports have TLS.
+  Result<bool> ReadCertificates() {
+    const std::string certs =
+        Given("certs-dir", Given("config-dir", call_.Variable("HOME") + "/.minio") + "/certs");
+    if (!NamesIn(certs + "/CAs").empty()) {
+      const std::string others = call_.Variable("SSL_CERT_DIR");
+      trusted_ = certs + "/CAs:" + (others.empty() ? "/etc/ssl/certs" : others);
+    }
+    for (const std::string& name : NamesIn(certs)) {
+      // Kubernetes keeps a Secret's files in folders whose names begin with two dots.
+      if (name == "CAs" || name.starts_with("..")) continue;
+      if (const std::string path = certs + "/" + name + "/public.crt"; files_.Exists(path))
+        settings_.warnings.push_back(Quoted(path) +
+                                     " is not served; give one certificate all names");
+    }
+    if (files_.Exists(certs + "/public.crt")) {
       settings_.flags.push_back("--s3-cert-file=" + certs + "/public.crt");
       settings_.flags.push_back("--s3-key-file=" + certs + "/private.key");
+      return true;
     }
-    const std::string scheme =
-        has_certs || !call_.Variable("ETCD_S3_CERT_FILE").empty() ? "https://" : "http://";
+    if (!call_.Variable("ETCD_S3_CERT_FILE").empty()) return true;
+    if (settings_.needs_tls)
+      return Invalid("MINIO_SCHEME is https; give --certs-dir, with public.crt and private.key");
+    // MinIO's chart always gives that flag.
+    if (call_.Has("certs-dir") || files_.Exists(certs + "/private.key"))
+      settings_.warnings.push_back(Quoted(certs) +
+                                   " has no public.crt, so S3 is served without TLS");
+    return false;
+  }
+
+  Status ChoosePorts(const std::string& scheme) {
     std::vector<std::string> urls = {Given("address", settings_.address)};
     if (std::string console = Given("console-address", settings_.console_address);
         settings_.browser && !console.empty())
@@ -254,6 +306,7 @@ class Standalone {
     std::vector<std::string> words = ServerWords(socket, call_.Variable("ETCD_LISTEN_CLIENT_URLS"));
     // The flag includes these URLs, but the server would log that it ignores them.
     ::unsetenv("ETCD_LISTEN_CLIENT_URLS");
+    if (!trusted_.empty()) ::setenv("SSL_CERT_DIR", trusted_.c_str(), 1);
     words.insert(words.end(), settings_.flags.begin(), settings_.flags.end());
     std::vector<char*> argv;
     argv.reserve(words.size() + 1);
@@ -276,6 +329,7 @@ class Standalone {
   env::posix::PosixFileSystem files_;
   const frontend::Command apply_ = declare::ApplyCommand();
   std::string sockets_;
+  std::string trusted_;  // folders with CAs; empty: the system's
   std::unique_ptr<env::posix::Child> put_off_;
 };
 
@@ -307,6 +361,7 @@ MinIO's own data. See docs/operating/apply.md.)",
          {"apply", "FILE", "also apply this file first, as `cairn apply` does"},
          {"json", "", "log in JSON"},
          {"quiet", "", ""},
+         {"config-dir|C", "DIR", ""},
          {"put-off-at", "URL", ""}}}},
       "cairn standalone /data --console-address :9001",
       "as for `cairn server`."};
