@@ -53,6 +53,9 @@ class Sharing(unittest.TestCase):
         told = self.run_job("ours", "generous", "-mapper", "cat", "-Dmapreduce.map.memory.mb=8192")
         self.assertEqual(told.returncode, 0, told.stderr)
         self.assertIn(f"has lowered mapreduce.map.memory.mb to {3072 - 100 - 16}", told.stderr)
+        told = self.run_job("ours", "wide", "-mapper", "cat", "-Dmapreduce.map.memory.mb=8192",
+                            "-Dcairn.input.window.mb=2048")
+        self.assertIn(f"has lowered mapreduce.map.memory.mb to {3072 - 100 - 16 - (2048 - 128)}", told.stderr)
 
     def test_a_job_that_overflows_the_disk_alone_is_blamed(self):
         for mapper in ("seq -f %08000g inf", "sh -c 'head -c 21M /dev/zero > file'"):

@@ -96,7 +96,7 @@ class Bzip2Coder final : public Coder {
 
 class ZstdCoder final : public Coder {
  public:
-  explicit ZstdCoder(Direction direction) {
+  ZstdCoder(Direction direction, uint64_t window_bytes) : window_bytes_(window_bytes) {
     if (direction == Direction::kPack) {
       packer_ = ZSTD_createCCtx();
       CHECK(packer_ != nullptr);
@@ -104,6 +104,8 @@ class ZstdCoder final : public Coder {
     } else {
       unpacker_ = ZSTD_createDCtx();
       CHECK(unpacker_ != nullptr);
+      ZSTD_DCtx_setParameter(unpacker_, ZSTD_d_windowLogMax,
+                             ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
     }
   }
   ~ZstdCoder() override {
@@ -123,10 +125,25 @@ class ZstdCoder final : public Coder {
     }
     in.remove_prefix(from.pos);
     out = out.subspan(to.pos);
+    made_ += to.pos;
+    if (Status s = packs ? OkStatus() : CheckWindow(); !s.ok()) return s;
     return left == 0 && (last || !packs);
   }
 
  private:
+  // A stream of `zstd --long=31` asks for 2 GiB however short it is. But the window takes memory
+  // only as far as it has been filled.
+  Status CheckWindow() const {
+    if (made_ <= window_bytes_) return OkStatus();
+    const size_t mebibytes = ZSTD_sizeof_DCtx(unpacker_) >> 20;  // its other buffers are smaller
+    if (mebibytes <= window_bytes_ >> 20) return OkStatus();
+    return {StatusCode::kResourceExhausted,
+            "its window of zstd needs more than " + std::to_string(window_bytes_ >> 20) +
+                " MiB; add -D " + std::string(property::kWindow) + "=" + std::to_string(mebibytes)};
+  }
+
+  const uint64_t window_bytes_;
+  uint64_t made_ = 0;
   ZSTD_CCtx* packer_ = nullptr;
   ZSTD_DCtx* unpacker_ = nullptr;
 };
@@ -248,19 +265,22 @@ class BlockCoder final : public Coder {
   std::string_view ready_;            // the part of it that the caller has not got yet
 };
 
-std::unique_ptr<Coder> MakeCoder(Compression compression, Direction direction) {
+std::unique_ptr<Coder> MakeCoder(Compression compression, Direction direction,
+                                 uint64_t window_bytes = 0) {
   CHECK(compression != Compression::kNone);
   if (HasBlocks(compression))
     return std::make_unique<BlockCoder>(direction, compression == Compression::kSnappy);
   if (compression == Compression::kBzip2) return std::make_unique<Bzip2Coder>(direction);
-  if (compression == Compression::kZstd) return std::make_unique<ZstdCoder>(direction);
+  if (compression == Compression::kZstd)
+    return std::make_unique<ZstdCoder>(direction, window_bytes);
   return std::make_unique<ZlibCoder>(direction, compression == Compression::kGzip);
 }
 
-Status CannotUnpack(std::string_view name, const std::string& why) {
+Status CannotUnpack(std::string_view name, const Status& why) {
+  const bool damaged = why.code() == StatusCode::kInvalidArgument;
   return {StatusCode::kInvalidArgument,
-          "cannot unpack " + Quoted(name) + ": " + why +
-              ". Replace the file, or rename it if its suffix is wrong"};
+          "cannot unpack " + Quoted(name) + ": " + why.message() +
+              (damaged ? ". Replace the file, or rename it if its suffix is wrong" : "")};
 }
 
 }  // namespace
@@ -295,8 +315,8 @@ Compression CompressionOf(std::string_view name) {
   return Compression::kNone;
 }
 
-Unpacker::Unpacker(std::string name, Source source)
-    : name_(std::move(name)), source_(std::move(source)) {}
+Unpacker::Unpacker(std::string name, Source source, uint64_t window_bytes)
+    : name_(std::move(name)), source_(std::move(source)), window_bytes_(window_bytes) {}
 
 Unpacker::~Unpacker() = default;
 
@@ -313,16 +333,16 @@ Result<size_t> Unpacker::Read(std::span<char> into) {
       if (source_ended_) break;
       while (may_pad_ && packed_.starts_with('\0')) packed_.remove_prefix(1);
       if (packed_.empty()) continue;
-      coder_ = MakeCoder(CompressionOf(name_), Direction::kUnpack);
+      coder_ = MakeCoder(CompressionOf(name_), Direction::kUnpack, window_bytes_);
       may_pad_ = !HasBlocks(CompressionOf(name_));  // a block begins with zeros
     }
     const size_t before = packed_.size() + out.size();
     const Result<bool> ended = coder_->Step(packed_, out, false);
-    if (!ended.ok()) return CannotUnpack(name_, ended.status().message());
+    if (!ended.ok()) return CannotUnpack(name_, ended.status());
     if (*ended) {
       coder_.reset();
     } else if (packed_.size() + out.size() == before) {
-      return CannotUnpack(name_, "it is cut short");
+      return CannotUnpack(name_, {StatusCode::kInvalidArgument, "it is cut short"});
     }
   }
   return into.size() - out.size();

@@ -35,15 +35,17 @@ class Unpacker {
   using Source = absl::AnyInvocable<Result<std::string_view>()>;
 
   // The suffix of `name` chooses the format.
-  Unpacker(std::string name, Source source);
+  Unpacker(std::string name, Source source, uint64_t window_bytes = kUsualWindowBytes);
   ~Unpacker();
 
-  // Fills `into`, except at the end. InvalidArgument: the file is damaged or cut short.
+  // Fills `into`, except at the end. InvalidArgument: the file is damaged or cut short, or
+  // needs more than `window_bytes` of memory.
   Result<size_t> Read(std::span<char> into);
 
  private:
   std::string name_;
   Source source_;
+  uint64_t window_bytes_;
   std::string_view packed_;
   bool source_ended_ = false;
   bool may_pad_ = false;

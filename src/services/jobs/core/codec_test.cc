@@ -94,6 +94,30 @@ TEST(HadoopBlocks, OtherFramingsAreRefused) {
   EXPECT_THAT(Read("in.snappy", "\x82SNAPPY"), HasSubstr("framing of another tool"));
 }
 
+TEST(ZstdWindows, TakeMemoryOnlyAsFarAsTheyAreFilled) {
+  // A stream's header has its window in the sixth byte, as `zstd --long=LOG` sets it.
+  const auto with_window = [](size_t bytes, int log) {
+    std::string packed = Packed(Compression::kZstd, std::string(bytes, '\n'));
+    packed[5] = static_cast<char>((log - 10) << 3);
+    return packed;
+  };
+  const auto unpack = [](std::string_view packed, uint64_t window_bytes) {
+    Unpacker unpacker(
+        "in.zst", [&]() -> Result<std::string_view> { return std::exchange(packed, {}); },
+        window_bytes);
+    std::string text(10 << 20, '\0');
+    return unpacker.Read(text).status().message();
+  };
+  EXPECT_EQ(Read("in.zst", with_window(200'000, 31), 4096).size(), 200'000u);
+  EXPECT_EQ(unpack(with_window(9 << 20, 23), 8 << 20), "");
+  EXPECT_THAT(unpack(with_window(9 << 20, 31), 8 << 20),
+              ::testing::EndsWith("add -D cairn.input.window.mb=2048"));
+
+  const Spec usual = TestSpec({}), wide = TestSpec({{"cairn.input.window.mb", "2048"}});
+  EXPECT_EQ(TaskMemory(wide, false) - TaskMemory(usual, false), uint64_t{2048 - 128} << 20);
+  EXPECT_EQ(TaskMemory(wide, true), TaskMemory(usual, true));
+}
+
 TEST(Packers, WriteTheHeaderOfTheirSuffix) {
   EXPECT_TRUE(Packed(Compression::kDeflate, "a").starts_with("\x78\x9c"));
   EXPECT_TRUE(Packed(Compression::kGzip, "a").starts_with("\x1f\x8b"));

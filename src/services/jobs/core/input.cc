@@ -50,13 +50,14 @@ class SplitBytesReader {
       context.Warn(Quoted(part.file.name) +
                    " is compressed, so NLineInputFormat gives all its lines to one map");
     }
-    unpacker_.emplace(part.file.name, [this]() -> Result<std::string_view> {
+    const auto next = [this]() -> Result<std::string_view> {
       const size_t bytes = context_.buffers().buffer_bytes;
       char* room = packed_.Room(bytes);
       const Result<size_t> read = ReadFile({room, bytes});
       if (!read.ok()) return read.status();
       return std::string_view(room, *read);
-    });
+    };
+    unpacker_.emplace(part.file.name, next, context.spec().window_bytes);
   }
 
   size_t piece_bytes() const {

@@ -19,7 +19,8 @@ Slots SlotsFor(const Spec& spec, const Phase& phase, uint32_t tasks, const Machi
   constexpr uint64_t kLeastSortBytes = 8 << 20;
   Slots slots;
   Buffers& buffers = slots.buffers;
-  const uint64_t fixed = 8 * buffers.buffer_bytes + buffers.merge_width * buffers.block_bytes;
+  const uint64_t fixed = 8 * buffers.buffer_bytes + buffers.merge_width * buffers.block_bytes +
+                         (&phase == &spec.map ? spec.window_bytes - kUsualWindowBytes : 0);
   const uint64_t least_sort = std::min(spec.sort_bytes, kLeastSortBytes);
   const uint64_t count = std::min({phase.local_tasks > 0 ? phase.local_tasks : machine.cores,
                                    uint64_t{tasks}, machine.memory_bytes / (fixed + least_sort),

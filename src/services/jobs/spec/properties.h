@@ -42,6 +42,7 @@ inline constexpr std::string_view kArchives = "mapreduce.job.cache.archives";
 inline constexpr std::string_view kVariablePrefix = "stream.cmdenv.";
 // Cairn's own. No option sets them.
 inline constexpr std::string_view kBinaryInput = "cairn.input.binary";
+inline constexpr std::string_view kWindow = "cairn.input.window.mb";
 inline constexpr std::string_view kPipefail = "cairn.pipefail";
 inline constexpr std::string_view kCombine = "cairn.input.combine";
 inline constexpr std::string_view kStaging = "cairn.staging";

@@ -318,6 +318,9 @@ void ReadInput(PropertyReader& reader, Spec& spec) {
   const std::string input = "mapreduce.input.";
   reader.Flag(input + "fileinputformat.input.dir.recursive", spec.recursive);
   reader.Flag(property::kBinaryInput, spec.binary_input);
+  uint64_t window = kUsualWindowBytes >> 20;
+  reader.Number(property::kWindow, window, window, 2048);
+  spec.window_bytes = window << 20;
   reader.Separator(input + "keyvaluelinerecordreader.key.value.separator",
                    spec.key_value_separator);
   reader.Number(input + "lineinputformat.linespermap", spec.lines_per_map, 1);
@@ -525,6 +528,7 @@ uint64_t TaskMemory(const Spec& spec, bool reduce) {
   constexpr uint64_t kBufferBytes = 16 << 20;  // for pipes, transfers and the merge
   const uint64_t limit = (reduce ? spec.reduce : spec.map).memory_bytes;
   return kBufferBytes + (HasPrograms(spec, reduce) ? limit : 0) +
+         (reduce ? 0 : spec.window_bytes - kUsualWindowBytes) +
          (reduce || spec.reducers == 0 ? 0 : WorkerSortBytes(spec));
 }
 

@@ -46,6 +46,9 @@ struct PipeFormat {
   bool output_key_only = false;         // keyonlytext: the whole line is the key
 };
 
+// zstd's own limit. Only `zstd --long` makes larger windows.
+inline constexpr uint64_t kUsualWindowBytes = uint64_t{128} << 20;
+
 // Settings that maps and reduces have separately.
 struct Phase {
   PipeFormat pipe;
@@ -102,6 +105,8 @@ struct Spec {
   bool recursive = false;
   bool combine_files = false;  // small files share a split
   bool binary_input = false;   // formats that are known not to be text are read as text too
+  // The memory in which a map unpacks zstd; at least the default.
+  uint64_t window_bytes = kUsualWindowBytes;
   // The mapper gets only the value: the line without its offset. The default is true only for kText.
   bool ignore_input_key = true;
   std::string record_delimiter;               // empty: LF, CRLF or CR

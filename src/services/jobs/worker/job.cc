@@ -8,23 +8,30 @@
 namespace cairn::jobs {
 namespace {
 
-// Shrinks the sort buffer, and then the programs' limit, until each task fits. The warnings of the
-// result tell only of that.
+// Shrinks the window, the sort buffer, and then the programs' limit, until each task fits. The
+// warnings of the result tell only of that.
 Result<Spec> FittedInto(uint64_t budget, Result<Spec> spec) {
   if (!spec.ok()) return spec;
   const auto excess = [&](bool reduce) {
     return std::max(TaskMemory(*spec, reduce), budget) - budget;
   };
+  spec->warnings.clear();
+  const auto warn = [&](std::string_view name, uint64_t bytes) {
+    spec->warnings.push_back("a worker's --max-memory has lowered " + std::string(name) + " to " +
+                             std::to_string(bytes >> 20));
+  };
+  if (const uint64_t most = std::max(budget / 4 * 3, kUsualWindowBytes);
+      spec->window_bytes > most) {
+    spec->window_bytes = most;
+    warn(property::kWindow, most);
+  }
   const uint64_t sort = WorkerSortBytes(*spec);
   spec->sort_bytes = sort - std::min(excess(false), sort - std::min(sort, budget / 16));
-  spec->warnings.clear();
   for (const bool reduce : {false, true}) {
     if (excess(reduce) == 0) continue;
     uint64_t& limit = (reduce ? spec->reduce : spec->map).memory_bytes;
     limit -= excess(reduce);
-    spec->warnings.push_back(std::string("a worker's --max-memory has lowered mapreduce.") +
-                             (reduce ? "reduce" : "map") + ".memory.mb to " +
-                             std::to_string(limit >> 20));
+    warn(reduce ? "mapreduce.reduce.memory.mb" : "mapreduce.map.memory.mb", limit);
   }
   return spec;
 }
