@@ -84,6 +84,15 @@ tlsSecret: ""
 # Lets only this release's pods reach the peer port and the data port.
 networkPolicy: true
 
+# The user and group of all pods. With `platform`, the chart names none, and OpenShift assigns them. Set it at the first
+# install.
+userId: 2379
+serviceAccount:
+  # An existing account for the members, such as one with a cloud's role for backups. Workers never get it.
+  name: ""
+  # Mounts its token, for sign-on with Kubernetes' accounts: docs/operating/sign-on.md.
+  mountToken: false
+
 # No two members share a value of this label of nodes. Empty: they may, as on a trial cluster of one node.
 spreadBy: kubernetes.io/hostname
 nodeSelector: {}

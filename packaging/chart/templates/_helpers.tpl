@@ -34,7 +34,6 @@ client: 2379
 
 {{/* What all pods share. It ends with the list of volumes. */}}
 {{- define "cairn.pod" -}}
-automountServiceAccountToken: false
 # A Service named etcd would set variables that look like flags.
 enableServiceLinks: false
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
@@ -42,9 +41,13 @@ nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
 securityContext:
   runAsNonRoot: true
-  runAsUser: 2379
-  runAsGroup: 2379
-  fsGroup: 2379
+  {{- $id := hasKey .Values "userId" | ternary .Values.userId 2379 }}
+  {{- if ne (toString $id) "platform" }}
+  {{- if lt (int64 $id) 1 }}{{ fail "userId is a number above 0, or platform" }}{{ end }}
+  runAsUser: {{ int64 $id }}
+  runAsGroup: {{ int64 $id }}
+  fsGroup: {{ int64 $id }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 volumes:

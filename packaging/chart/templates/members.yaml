@@ -6,6 +6,7 @@
 {{- $apply := .Values.apply | default dict }}
 {{- $backup := .Values.backup | default dict }}
 {{- $restore := .Values.restore | default dict }}
+{{- $account := .Values.serviceAccount | default dict }}
 {{- $stopDelay := hasKey .Values "stopDelaySeconds" | ternary .Values.stopDelaySeconds 10 | int }}
 {{- $rootSecret := include "cairn.rootSecret" . }}
 {{- $closing := include "cairn.fileCloses" . }}
@@ -56,6 +57,10 @@ spec:
         {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ add $stopDelay 30 }}
+      {{- with $account.name }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      automountServiceAccountToken: {{ $account.mountToken | default false }}
       {{- include "cairn.pod" . | nindent 6 }}
         {{- range $name, $secret := dict "tls" .Values.tlsSecret "root-password" $rootSecret "master-key" .Values.masterKeySecret "backup-key" $backup.keySecret "restore-key" (and $restore.repository $restore.keySecret) }}
         {{- if $secret }}
@@ -223,6 +228,8 @@ spec:
         # hold those up, and it dials its pod by a name that DNS has before the pod is ready.
         - name: apply
           image: {{ quote .Values.image }}
+          # Only the user 2379 may enter the image's own working directory.
+          workingDir: /tmp
           resources: {{ $apply.resources | default dict | toJson }}
           {{- include "cairn.security" . | nindent 10 }}
           env: {{- include "cairn.env" . | nindent 12 }}

@@ -38,6 +38,7 @@ spec:
         app.kubernetes.io/component: shrink
     spec:
       restartPolicy: Never
+      automountServiceAccountToken: false
       {{- include "cairn.pod" . | nindent 6 }}
         {{- with .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}}
@@ -49,6 +50,7 @@ spec:
       containers:
         - name: shrink
           image: {{ quote .Values.image }}
+          workingDir: /tmp
           resources: {requests: {cpu: 10m, memory: 16Mi}, limits: {memory: 256Mi}}
           {{- include "cairn.security" . | nindent 10 }}
           env:

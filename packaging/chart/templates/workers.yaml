@@ -36,6 +36,7 @@ spec:
       labels: {{- include "cairn.labels" . | nindent 8 }}
         app.kubernetes.io/component: worker
     spec:
+      automountServiceAccountToken: false
       {{- include "cairn.pod" . | nindent 6 }}
         {{- if .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote $tls }}, defaultMode: 0440}}
