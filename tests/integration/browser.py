@@ -126,6 +126,11 @@ class Browser:
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": metrics})
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": media})
 
+    def block(self, *patterns):
+        """Requests for these URLs fail from now on, and those for earlier patterns pass again."""
+        self.call("/goog/cdp/execute", {"cmd": "Network.enable", "params": {}})
+        self.call("/goog/cdp/execute", {"cmd": "Network.setBlockedURLs", "params": {"urls": patterns}})
+
     def errors(self):
         """Exceptions and violations of the page's policy since the last call."""
         return [entry["message"] for entry in self.call("/se/log", {"type": "browser"})

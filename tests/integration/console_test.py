@@ -3,7 +3,6 @@
 
 import base64
 import concurrent.futures
-import http.client
 import json
 import os
 import re
@@ -11,23 +10,18 @@ import unittest
 import urllib.parse
 
 import needs
-from browser import Browser
 from cluster import PATIENCE_S, free_ports, wait_for
+from console import (ENTER, ESCAPE, MARKUP, TAB, VERSIONING, browser, confirm, log_in, post, shown_key, upload,
+                     wait_for_no_dialog)
 from jobs_workers import JobsCluster
-from s3_client import Key
 from s3_cluster import STEADY_MS, S3Cluster
 
-needs.program("chromium", "chromium")
-needs.program("chromium-driver", "chromedriver")
 needs.modules("python3-kazoo", "kazoo")
 
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
 
-MARKUP = "<img src=x onerror=alert(1)> &amp; 100% ü#?"
-TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 NAME = "<img src=x onerror=alert(1)> &amp; 1/ü#?"
-VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 DRAWING = "┌───┐\n│ *a* │\n\n# └─▶ [b](c.md)\n"
 FILLER = "Text.\n\n" * 60
 MANUAL = {"new/tls.md": f"""\
@@ -55,44 +49,10 @@ A list:
 - <a id="word"></a>**word**
 
 {FILLER}"""}
-browser = Browser()
 
 
 def setUpModule():
     unittest.enterModuleContext(browser)
-
-
-def post(member, path, body="", **headers):
-    link = http.client.HTTPConnection(member.client, timeout=PATIENCE_S)
-    try:
-        link.request("POST", f"/status/{path}", body, {"client-api-version": "console", **headers})
-        answer = link.getresponse()
-        return answer.status, json.load(answer)
-    finally:
-        link.close()
-
-
-def upload(*files, folder=None):
-    browser.choose("Upload")
-    browser.fill("Files", "\n".join(map(str, files)))
-    if folder:
-        browser.fill("Folder", folder)
-    browser.choose("Upload", within="dialog")
-
-
-def confirm(verb, within="body"):
-    browser.choose(verb, within)
-    assert browser.run("return document.activeElement.innerText") == "Cancel"
-    browser.press(TAB + ENTER)
-
-
-def wait_for_no_dialog():
-    wait_for(lambda: not browser.text("dialog"), "the dialog closes", explain=lambda: browser.text("dialog"))
-
-
-def shown_key():
-    browser.wait_for_text("dialog", "not shown again")
-    return Key(*re.findall("=(.*)", browser.run("return document.activeElement.value")))
 
 
 class Closed(unittest.TestCase):
@@ -129,12 +89,7 @@ class Closed(unittest.TestCase):
             assert done.returncode == 0, done
 
     def log_in(self, user, place):
-        browser.open(self.member.client_url() + "/version")
-        browser.run("sessionStorage.clear()")
-        browser.open(f"{self.member.client_url()}/#/{place}")
-        browser.wait_for_text("#login", "Log in")
-        browser.press(f"{user}{TAB}secret{ENTER}")
-        browser.wait_for_text("#me", user)
+        log_in(self.member, user, place)
 
     def session(self, user, password="secret"):
         login = b"Basic " + base64.b64encode(f"{user}:{password}".encode())
@@ -165,8 +120,8 @@ class Closed(unittest.TestCase):
         session = browser.run("return Object.values(sessionStorage)[0]")
         [seen] = post(self.member, "call/keys", urllib.parse.urlencode(change), authorization=session)[1]["keys"]
         change |= {"revision": seen["revision"], "value": "newer"}
-        post(self.member, "call/keys/put", urllib.parse.urlencode(change), authorization=session)
         browser.choose("Delete")
+        post(self.member, "call/keys/put", urllib.parse.urlencode(change), authorization=session)
         browser.press(TAB + ENTER)
         browser.wait_for_text("dialog", "has changed meanwhile")
         browser.call("/refresh", {})
@@ -245,12 +200,22 @@ class Closed(unittest.TestCase):
         browser.choose("Delete")
         browser.press(TAB + ENTER)
         wait_for(lambda: MARKUP not in browser.text("body"), "the snapshot is gone")
+        browser.choose("File systems")
+        browser.wait_for_text("#stores [data-name=Snapshots]", "0")
+        session = self.session("root")
+        self.assertEqual(post(self.member, "call/fs/snapshot", "target=home&key=later", authorization=session)[0], 200)
+        browser.wait_for_text("#stores [data-name=Snapshots]", "1")
         browser.choose("Volumes")
         browser.choose("ledger")
         browser.wait_for_text("#summary", "Last commit")
         wait_for(lambda: browser.run("return import('/status/member.js').then((member) => member.call('backups'))"
                                      ".then(({ backups }) => backups.length, () => 0)"), "a backup has begun")
         browser.choose("Backups")
+        browser.wait_for_text("#backups", "on m1")
+        browser.block("*/status/call/backups*")
+        browser.call("/refresh", {})
+        browser.wait_for_text("#repository", "does not answer")
+        browser.block()
         browser.wait_for_text("#backups", "on m1")
         browser.check_layouts("backups")
 

@@ -134,6 +134,7 @@ class Page(unittest.TestCase):
             browser.wait_for_text("#problems", "There is no majority")
             browser.open(m1.client_url())
             browser.wait_for_text("#verdict", "Failing")
+            self.assertNotIn("Audit log", browser.text("#menu"))
             browser.click("#logout")
             browser.wait_for_text("#login", "Log in")
             self.check_policy(m1.client_url())

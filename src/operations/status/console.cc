@@ -9,22 +9,26 @@
 #include "src/net/http/allowed_hosts.h"
 #include "src/services/etcd/json/json_gateway.h"
 #include "src/services/frontend/etcd/metadata.h"
+#include "src/store/auth/signed_on.h"
 
 namespace cairn::console {
 namespace {
 
-// A user with the right to one prefix cannot list its parents, so the page leads there.
+// The pages offer only the changes that the user may make. And a user with the right to one prefix
+// cannot list its parents, so they lead there.
 ConsoleAnswer DescribeUser(member::HostView& host, const ConsoleRequest& request) {
   const auth::Directory& users = host.group().directory();
-  std::vector<std::string> readable;
-  if (!request.root) {
-    for (const std::string& name : users.FindUser(request.user.name)->roles) {
+  const auth::User* const user = users.FindUser(request.user.name);
+  std::vector<std::string> readable, writable;
+  if (!request.root && user != nullptr) {
+    for (const std::string& name : user->roles) {
       const auth::Role* const role = users.FindRole(name);
       if (role == nullptr) continue;
       for (const auth::Permission& right : role->permissions) {
-        if (right.access == auth::Access::kWrite) continue;
-        readable.push_back(
-            JsonObject().Bytes("key", right.key).Bool("single", right.range_end.empty()).End());
+        JsonObject range;
+        range.Bytes("key", right.key).Bytes("end", right.range_end);
+        if (right.access != auth::Access::kWrite) readable.push_back(range.End());
+        if (right.access != auth::Access::kRead) writable.push_back(range.End());
       }
     }
   }
@@ -32,7 +36,9 @@ ConsoleAnswer DescribeUser(member::HostView& host, const ConsoleRequest& request
       .Text("name", request.user.name)
       .Bool("root", request.root)
       .Bool("closed", users.closed())
+      .Bool("signed_on", !auth::SignOnSecret(user).empty())
       .List("readable", readable)
+      .List("writable", writable)
       .End();
 }
 

@@ -1,5 +1,6 @@
 #include "src/operations/users/console_credentials.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -98,9 +99,16 @@ class CredentialCalls {
     co_return SecretAsJson(*key);
   }
 
+  // The `id` tells the key from a later namesake. Its name is the `key`, so that the audit log has it.
   ConsoleAnswer RemoveKey(const ConsoleRequest& request) const {
+    const frontend::Empty nothing;
+    const Result<s3::KeyList> list = co_await Call(request, s3::kListKeysCall, nothing);
+    if (!list.ok()) co_return list.status();
+    const auto found = std::ranges::find(list->keys, request.Get("id"), &s3::KeyRow::id);
+    if (found == list->keys.end() || found->name != request.Get("key"))
+      co_return Status(StatusCode::kNotFound, "this key does not exist");
     catalogpb::Write write;
-    write.set_remove_access_key(request.Get("key"));
+    write.set_remove_access_key(found->id);
     const auto answer = co_await Call(request, objects::calls::kWrite, write);
     if (Status s = StatusOfKeyWrite(answer); !s.ok()) co_return s;
     co_return JsonObject().End();
@@ -151,7 +159,7 @@ void AddCredentialCalls(http::Routes& server, ConsoleCalls& calls) {
                                     audit::Kind::kAccess};
   constexpr ConsoleCall kAccessKeysAdd{"access-keys/add", "target key place read_only",
                                        Level::kRoot, audit::Kind::kChange};
-  constexpr ConsoleCall kAccessKeysDelete{"access-keys/delete", "key", Level::kRoot,
+  constexpr ConsoleCall kAccessKeysDelete{"access-keys/delete", "key id", Level::kRoot,
                                           audit::Kind::kChange};
   constexpr ConsoleCall kMeAccessKey{"me/access-key", "key place read_only", Level::kUser,
                                      audit::Kind::kChange};

@@ -79,7 +79,8 @@ console::ConsoleAnswer ShowUserOrRole(member::HostView& host,
   co_return UserOrRoleAsJson(host.group(), who, kMostRights);
 }
 
-// One page of the users, or with `roles` of those, whose names have the text `filter`.
+// One page of the users, or with `roles` of those, whose names have the text `filter`. With `target`,
+// only the users that have this role.
 console::ConsoleAnswer ShowUsers(member::HostView& host, const console::ConsoleRequest& request) {
   constexpr size_t kRows = 200, kRightsOfARow = 6;
   const auth::Directory& all = host.group().directory();
@@ -91,15 +92,16 @@ console::ConsoleAnswer ShowUsers(member::HostView& host, const console::ConsoleR
       rows.push_back(UserOrRoleAsJson(host.group(), std::string(mark) + name, kRightsOfARow));
   };
   if (request.Number("roles") == 0) {
-    for (const auto& [name, user] : all.users()) add("", name);
+    const std::string role = request.Get("target");
+    for (const auto& [name, user] : all.users()) {
+      if (role.empty() || user.HasRole(role)) add("", name);
+    }
   } else {
     for (const auto& [name, role] : all.roles()) {
       if (name != auth::kRoot && !name.starts_with(OwnRole(""))) add(UserOrRole::kMark, name);
     }
   }
-  JsonObject json;
-  json.List("rows", rows).Number("more", count - rows.size());
-  co_return json.Bool("closed", all.closed()).End();
+  co_return JsonObject().List("rows", rows).Number("more", count - rows.size()).End();
 }
 
 // ---- Changes
@@ -233,7 +235,7 @@ console::ConsoleAnswer ChangeUsers(http::Routes& server, member::HostView& host,
 void AddUserCalls(http::Routes& server, console::ConsoleCalls& calls) {
   constexpr console::ConsoleCall kUser{"user", "target", console::Level::kUser,
                                        audit::Kind::kAccess};
-  constexpr console::ConsoleCall kUsers{"users", "filter after roles", console::Level::kRoot,
+  constexpr console::ConsoleCall kUsers{"users", "target filter after roles", console::Level::kRoot,
                                         audit::Kind::kAccess};
   // etcd's calls check for root too, but the errors of a plan would tell others which users exist.
   constexpr console::ConsoleCall kUsersAdd{"users/add", "target password no_password",

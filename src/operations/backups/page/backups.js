@@ -3,8 +3,12 @@
 import { show } from "./dom.js";
 import { ago, day, number, size, span, word } from "./format.js";
 import { call } from "./member.js";
-import { badge, box, code, fact, facts, live, manualLink, note, rows, section, small, title } from "./parts.js";
+import {
+  badge, box, code, fact, facts, followed, FRESH_MS, manualLink, note, rows, section, small, title,
+} from "./parts.js";
 import { allStores, storeLink } from "./stores.js";
+
+const LIST_MS = 60_000; // each list reads many files of the repository
 
 async function repository() {
   const { place, every_seconds, backups, more } = await call("backups");
@@ -24,12 +28,18 @@ function siteFact({ role, backup, lag_seconds, waits_for }) {
     [backup > 0 && `at the backup ${backup}`, waits_for && `held up: ${waits_for}`].filter(Boolean).join("; "));
 }
 
-export function open({ root }) {
+export function open({ root, report: first }) {
   const [top, list, bottom] = [box("summary"), box("repository"), box("details")];
   show(root, title(null, "Backups"), top, section("Repository"), list, section("Stores"), bottom);
   show(list, note("Loading…"));
-  live(list, repository)();
+  const reload = followed(list, repository, LIST_MS);
+  let listed = first;
   return (report) => {
+    const retries = list.querySelector("[role=alert]") && report.time_ms - listed.time_ms >= FRESH_MS;
+    if (retries || report.cluster_backup_ms !== listed.cluster_backup_ms) {
+      listed = report;
+      reload();
+    }
     const stores = allStores(report);
     show(top, facts(report.site && siteFact(report.site),
       fact("Last backup of the whole cluster", ago(report.cluster_backup_ms, report.time_ms)),

@@ -3,7 +3,7 @@
 import { html, show } from "./dom.js";
 import { counted, number, size, span } from "./format.js";
 import { badge, bar, fact, facts, manualLink, note, rows, small, title } from "./parts.js";
-import { copiesOf, storesOf } from "./stores.js";
+import { copiesOf, storedBytes, storesOf } from "./stores.js";
 
 export const DISK_COLUMNS = {
   Disk: (d) => [html("strong", {}, d.member), small(html("code", {}, d.path))],
@@ -24,10 +24,12 @@ function scrub({ scrub_progress, scrub_ended_ms }, now) {
   return scrub_ended_ms === null ? "None yet" : `${span((now - scrub_ended_ms) / 1000)} ago`;
 }
 
-function objectFacts(objects, now) {
+function objectFacts(report) {
+  const { objects, time_ms: now } = report;
   const free = objects.disks.filter((d) => d.state === "ok").reduce((sum, d) => sum + d.free_bytes, 0);
   return [
-    fact("Objects and files", size(objects.bytes), `in ${counted(objects.extents, "extent")}`),
+    fact("Objects and files", size(storedBytes(report)),
+      `${size(objects.bytes)} in ${counted(objects.extents, "extent")}; the rest is records and small objects`),
     fact("Free on the disks", size(free), `copies of each byte: ${number(objects.wanted_copies)}`),
     ...(objects.may_fail ? [
       fact("May fail", counted(objects.may_fail.disks, "disk"),
@@ -43,7 +45,7 @@ function objectFacts(objects, now) {
   ];
 }
 
-export const open = ({ root }) => ({ objects, ...report }) => show(root, title(null, "Disks"), objects
-  ? [facts(objectFacts(objects, report.time_ms)), rows("disks", DISK_COLUMNS, objects.disks)]
+export const open = ({ root }) => (report) => show(root, title(null, "Disks"), report.objects
+  ? [facts(objectFacts(report)), rows("disks", DISK_COLUMNS, report.objects.disks)]
   : note("This cluster stores no objects or files. ", manualLink("docs/operating/objects.md")),
 copiesOf(storesOf(report, "files")[0]));

@@ -14,8 +14,11 @@ class Failure extends Error {
   }
 }
 
+// Whether the same call may succeed later.
+export const isPassing = ({ status }) => [0, 429, 503, 504].includes(status);
+
 // The session survives a reload of this tab, unless the browser forbids storage. The password is never kept.
-const kept = (() => {
+export const kept = (() => {
   try {
     return sessionStorage;
   } catch {
@@ -66,16 +69,31 @@ export function call(name, texts = {}, bytes = {}, { payload, keepalive } = {}) 
     payload ? new Blob([form, "\n", payload]) : form, keepalive);
 }
 
-export const me = () => call("me").catch(() => ({ readable: [] }));
+export const me = () => call("me").catch(() => caller);
 
-// The user's rights to read below `root`. They are only hints: the member judges each call.
-export async function readable(root) {
-  return (await me()).readable.flatMap(({ key: encoded, single }) => {
-    const [whole, key] = [atob(encoded), atob(encoded).slice(root.length)];
-    const below = root ? whole.startsWith(root) : !whole.startsWith("/cairn/");
-    return key && below ? { key, single, text: asText(key) } : [];
-  });
+// The user, as the member has last described it. The rights are only hints: the member judges each call.
+export let caller = { readable: [], writable: [] };
+
+export async function learnCaller() {
+  caller = await me();
 }
+
+// The user's rights to read below `root`.
+export const readable = (root) => caller.readable.flatMap(({ key: encoded, end }) => {
+  const [whole, key] = [atob(encoded), atob(encoded).slice(root.length)];
+  const below = root ? whole.startsWith(root) : !whole.startsWith("/cairn/");
+  return key && below ? { key, single: !end, text: asText(key) } : [];
+});
+
+const BEYOND = "\u0100"; // sorts behind every byte
+
+// The first keys of the user's rights that allow a write of `key`, or with `below` of some key with that prefix.
+export const rightsToWrite = (key, below = false) => caller.writable.flatMap((right) => {
+  const [first, end] = [atob(right.key), atob(right.end)];
+  const behind = end === "\0" ? BEYOND : end || `${first}\0`;
+  return first <= key + (below ? BEYOND : "") && key < behind ? first : [];
+});
+export const mayWrite = (...keys) => caller.root || rightsToWrite(...keys).length > 0;
 
 export async function logIn(user, password) {
   kept[KEY] = (await send("POST", "session", `Basic ${btoa(utf8(`${user}:${password}`))}`)).session;

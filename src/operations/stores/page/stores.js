@@ -2,7 +2,7 @@
 
 import { html, show } from "./dom.js";
 import { ago, number, size, word } from "./format.js";
-import { badge, box, code, consoleAt, fact, link, note, rows, section, small, title, tone } from "./parts.js";
+import { badge, box, code, consoleAt, fact, FRESH_MS, link, note, rows, section, small, title, tone } from "./parts.js";
 
 const SECTIONS = { etcd: "stores", sharded: "stores", file_system: "fs", volume: "volumes" };
 const OWN_PAGES = { zookeeper: ["zookeeper"], files: ["disks"] };
@@ -26,6 +26,9 @@ export function allStores(report) {
     revision, data_bytes, quota_bytes, copies }, ...report.stores];
 }
 export const storesOf = (report, ...kinds) => allStores(report).filter(({ kind }) => kinds.includes(kind));
+
+// Of objects and files. The smallest ones are in their records, and so in the store `files`.
+export const storedBytes = (report) => report.objects.bytes + (storesOf(report, "files")[0]?.data_bytes ?? 0);
 
 const holders = ({ copies }) =>
   copies.map((c) => (c.state === "follower" ? c.member : `${c.member} (${c.state})`)).join(", ");
@@ -74,16 +77,20 @@ export function storePage({ root, path: [name] }, above, kind, own, showOwn) {
   };
 }
 
-// The list of one kind. `describe(name)` adds to each row; each update asks for a few more of them.
+// The list of one kind. `describe(name)` adds to each row; each update asks for a few of those that are due.
 export function listPage({ root }, name, kind, describe, columns, empty) {
-  const known = new Map();
+  const [known, due] = [new Map(), new Map()];
+  const dueAt = (store) => due.get(store.name) ?? 0;
   return async (report) => {
     const stores = storesOf(report, kind);
     const draw = () => show(root, title(null, name),
       storeTable(report, stores.map((store) => ({ ...known.get(store.name), ...store })), columns, empty));
     draw();
-    for (const store of stores.filter((each) => !known.has(each.name)).slice(0, 20)) {
-      known.set(store.name, await describe(store.name).catch(() => ({})));
+    const asked = stores.filter((each) => dueAt(each) <= performance.now()).sort((a, b) => dueAt(a) - dueAt(b));
+    for (const store of asked.slice(0, 20)) {
+      const figures = await describe(store.name).catch(({ status }) => ({ refused: status === 403 }));
+      known.set(store.name, figures);
+      due.set(store.name, figures.refused ? Infinity : performance.now() + FRESH_MS);
     }
     draw();
   };

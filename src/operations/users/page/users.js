@@ -3,9 +3,9 @@
 import { keysOf } from "./access_keys.js";
 import { html, show } from "./dom.js";
 import { number, sentence } from "./format.js";
-import { call, me, withNewPassword } from "./member.js";
+import { call, caller, withNewPassword } from "./member.js";
 import {
-  address, ask, bdi, box, button, checkbox, code, deleteButton, failure, field, finalText, link, live, manualLink,
+  address, ask, bdi, box, button, checkbox, code, deleteButton, field, finalText, followed, link, live, manualLink,
   note, pages, rows, search, section, small, textInput, title,
 } from "./parts.js";
 
@@ -45,7 +45,7 @@ function setPassword(target) {
   ask("Set a new password", [html("p", {}, "All logins of ", html("strong", {}, bdi(target)), " end."), ...fields],
     "Set", async () => {
       const set = () => change("password", () => {}, { target, password: input.value });
-      const own = (await me()).name === target;
+      const own = caller.name === target;
       return await (own ? withNewPassword(target, input.value, set) : set()) ?? finalText("The password is set.");
     });
 }
@@ -98,9 +98,24 @@ function rightsTable({ root, rights, more }, revoke) {
   }, rights), andMore(more)];
 }
 
+const userPages = (parent, form, table) => pages(parent, {
+  async load(after) {
+    const page = await call("users", { ...form(), after });
+    return { items: page.rows, next: page.more && page.rows.at(-1).name };
+  },
+  ...table,
+});
+const userLink = (user) => [link(["users", user.name]), small(!user.password && "no password")];
+
+function usersOf(role) {
+  const list = box("holders");
+  userPages(list, () => ({ target: role }), { columns: { User: userLink }, empty: "No user has this role." });
+  return [section("Users"), list];
+}
+
 function openSubject(root, target) {
   const isRole = target.startsWith(ROLE);
-  const [details, keys] = [box("details"), box("theirs")];
+  const [details, theirs] = [box("details"), box("theirs")];
   const revoke = ({ text, key, end }) => takeButton("Revoke", text, target,
     () => change("revoke", reload, { target }, { key: atob(key), end: atob(end) }));
   const leave = (role) => takeButton("Take away", ROLE + role, target,
@@ -110,6 +125,7 @@ function openSubject(root, target) {
   const reload = live(details, async () => {
     const subject = await call("user", { target });
     const fixed = subject.name === "root";
+    if (!caller.root) return [title(null, target), section("Permissions"), rightsTable(subject)].flat();
     return [
       title(link(["users"], "Users and roles"), target,
         subject.password && button("Set a password", () => setPassword(target)),
@@ -122,48 +138,41 @@ function openSubject(root, target) {
           subject.roles)],
     ].flat();
   });
-  show(root, details, keys);
+  show(root, details, theirs);
   return async (report) => {
     await reload();
-    if (isRole || !report.objects || keys.hasChildNodes()) return;
-    const { root: manages, closed } = await me();
-    if (manages) show(keys, keysOf({ user: target }, closed));
+    if (!caller.root || theirs.hasChildNodes()) return;
+    show(theirs, isRole ? usersOf(target.slice(ROLE.length)) : report.objects && keysOf({ user: target }));
   };
 }
 
 function openLists(root) {
-  const [state, users, roles] = [box("state"), box("users"), box("roles")];
+  const [users, roles] = [box("users"), box("roles")];
   let filter = "";
   const Permissions = ({ root: all, rights, more }) =>
     (all ? "All" : rights.length === 0 ? "–" : [...rights.map(({ text }) => code(bdi(text))), andMore(more)]);
-  const load = (ofRoles) => async (after) => {
-    const page = await call("users", { roles: ofRoles, filter, after });
-    show(state, !page.closed && note("The cluster is not closed, so most services ignore these permissions. ",
-      manualLink(MANUAL)));
-    return { items: page.rows, next: page.more && page.rows.at(-1).name };
-  };
   const reloads = [
-    pages(users, {
+    userPages(users, () => ({ filter }), {
       columns: {
-        User: (user) => [link(["users", user.name]), small(!user.password && "no password")],
+        User: userLink,
         Roles: (user) => (user.roles.length === 0 ? "–" : withCommas(user.roles.map(roleLink))),
         Permissions,
       },
-      load: load(0),
       empty: "There are no users here.",
     }),
-    pages(roles, {
+    userPages(roles, () => ({ filter, roles: 1 }), {
       id: "role-rows",
       columns: { Role: (role) => roleLink(role.name), Permissions },
-      load: load(1),
       empty: "There are no roles here.",
     }),
   ];
   show(root, title(null, "Users and roles", search("Name contains", (text) => {
     filter = text;
     reloads.forEach((reload) => reload());
-  })), state, section("Users", button("New user", addUser)), users,
-  section("Roles", button("New role", () => grant())), roles);
+  })), caller.closed === false && note("The cluster is not closed, so most services ignore these permissions. ",
+    manualLink(MANUAL)),
+  section("Users", caller.root && button("New user", addUser)), users,
+  section("Roles", caller.root && button("New role", () => grant())), roles);
 }
 
 export const open = ({ root, path }) => (path[0] ? openSubject(root, path.join("/")) : openLists(root));
@@ -172,10 +181,12 @@ export const account = {
   open({ root, report }) {
     const head = (...actions) => title(null, "Your account", ...actions);
     if (!report.users) return show(root, head(), note("Users are off, so nobody has an account. ", manualLink(MANUAL)));
-    Promise.all([call("user"), me()]).then(([user, { closed }]) => show(root,
-      head(user.password && button("Change your password", () => changeOwnPassword(user.name))),
-      section("Permissions"), rightsTable(user),
-      report.objects && keysOf({ user: user.name, own: true }, closed)),
-    async (why) => show(root, head(), await failure(why)));
+    const details = box("details");
+    followed(details, async () => {
+      const user = await call("user");
+      return [head(user.password && button("Change your password", () => changeOwnPassword(user.name))),
+        section("Permissions"), rightsTable(user)].flat();
+    });
+    show(root, details, report.objects && caller.name && keysOf({ user: caller.name, own: true }));
   },
 };

@@ -19,4 +19,7 @@ export function asText(bytes) {
 export const escaped = (bytes) => bytes.replace(/[\0-\x1f\\\x7f]/g, escapeAll)
   .replace(/[\x80-\xff]+/g, (run) => asText(run) ?? escapeAll(run));
 export const unescaped = (text) =>
-  utf8(text).replace(/\\x([0-9a-f]{2})/g, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+  utf8(text).replace(/\\x([0-9a-fA-F]{2})/g, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
+// For values, which keep their lines.
+export const escapedLines = (bytes) => escaped(bytes).replaceAll("\\x0a", "\n");
+export const hasStrayBackslash = (text) => /\\(?!x[0-9a-fA-F]{2})/.test(text);

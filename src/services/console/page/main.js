@@ -16,13 +16,15 @@ import * as members from "./members.js";
 import * as nodes from "./nodes.js";
 import * as objects from "./objects.js";
 import * as overview from "./overview.js";
-import { badge, consoleAt, link } from "./parts.js";
+import { badge, consoleAt, keepFresh, link } from "./parts.js";
 import * as raft from "./raft.js";
 import * as signOn from "./sign_on.js";
+import * as uploads from "./uploads.js";
 import * as users from "./users.js";
 import * as volumes from "./volumes.js";
 
 const REFRESH_MS = 1000;
+const CALLER_MS = 3000; // the first page waits this long to learn who the user is
 
 // The first part of the address, the name, the module and the icon. A text is a heading in the menu.
 const MENU = [
@@ -52,7 +54,6 @@ const TILES = PAGES.filter(([, , { tile }]) => tile).map(([at, title, { tile }])
 
 let report = null;
 let page = null;
-let mayBeRoot = false;
 let wake = () => {};
 
 function place() {
@@ -71,7 +72,7 @@ function menuEntry(entry, section) {
 }
 
 function showMenu() {
-  const offered = MENU.filter((entry) => mayBeRoot || !OF_ROOT.includes(entry[2]));
+  const offered = MENU.filter((entry) => member.caller.root || !OF_ROOT.includes(entry[2]));
   show(byId("menu"), offered.map((entry) => menuEntry(entry, place()[0])));
 }
 
@@ -82,10 +83,11 @@ function openPage() {
   const [, name = "No such page", module] = PAGES.find(([at]) => at === section) ?? [];
   const [root, left] = [html("div", {}, !module && html("h1", {}, name)), new AbortController()];
   showMenu();
+  show(byId("me"), member.caller.name);
   show(byId("trouble"));
   byId("page").replaceChildren(root);
-  page = { name: path.findLast(Boolean) ?? name, left };
-  page.update = module?.open({ root, path, signal: left.signal, report, tiles: TILES });
+  page = { name: path.findLast(Boolean) ?? name, left, caller: JSON.stringify(member.caller) };
+  page.update = module?.open({ root, path, signal: left.signal, report, tiles: TILES, reopen: openPage });
 }
 
 // A page that waits for its data does not hold up the report.
@@ -118,9 +120,15 @@ function enter(state) {
   signOn.offer();
 }
 
+// Leaves nothing of the data behind.
+function loadAgain() {
+  uploads.letPageEnd();
+  location.reload();
+}
+
 function showFailure({ status, message }) {
   if (status === 401) {
-    if (report) return location.reload(); // leaves nothing of the data behind
+    if (report) return loadAgain();
     document.title = "Log in · Cairn";
     return enter("login");
   }
@@ -135,22 +143,33 @@ function showFailure({ status, message }) {
   enter("offline");
 }
 
+// A page offers what the user's rights allow, so it opens anew when they change.
+function adaptToCaller() {
+  if (page && page.caller !== JSON.stringify(member.caller) && !document.querySelector("dialog")) openPage();
+}
+
+// Without a majority, the member cannot tell who the user is. The status must not wait for that.
+const followCaller = (waits) => new Promise((resolve) => {
+  setTimeout(resolve, waits ? CALLER_MS : 0);
+  keepFresh(document.body, async () => {
+    await member.learnCaller();
+    uploads.reportInterrupted();
+    adaptToCaller();
+    resolve();
+  });
+});
+
 async function refresh() {
   const next = await member.get("report?stores=all");
   await fetchSamples(next, report);
+  if (!next.users && member.hasSession()) member.logOut();
+  if (!page) await followCaller(next.has_majority);
   report = next;
-  if (!report.users && member.hasSession()) member.logOut();
   enter("live");
   show(byId("where"), "Cluster ", html("code", {}, report.cluster_id), ", seen from ",
     html("strong", {}, report.seen_from));
-  if (!page) {
-    member.me().then(({ name, root }) => {
-      mayBeRoot = root !== false; // without a majority, the member cannot tell
-      show(byId("me"), name);
-      showMenu();
-    });
-    openPage();
-  }
+  if (!page) openPage();
+  adaptToCaller();
   updatePage(page);
 }
 
@@ -178,7 +197,7 @@ byId("login").addEventListener("submit", async (event) => {
     show(byId("refusal"), `The login failed: ${message}.`);
   }
 });
-byId("logout").addEventListener("click", () => member.logOut().then(() => location.reload()));
+byId("logout").addEventListener("click", () => uploads.endThen(() => member.logOut().then(loadAgain)));
 byId("skip").addEventListener("click", () => byId("page").focus());
 window.addEventListener("hashchange", () => {
   if (!report) return;
@@ -188,4 +207,5 @@ window.addEventListener("hashchange", () => {
   scrollTo(0, 0);
 });
 document.addEventListener("visibilitychange", () => wake());
+byId("page").before(uploads.list);
 signOn.finish().then(follow);

@@ -2,6 +2,7 @@
 
 import { byId, html, show, table } from "./dom.js";
 import { sentence, word } from "./format.js";
+import { isPassing } from "./member.js";
 
 // For healths, severities, states and kinds of events.
 const TONES = {
@@ -70,6 +71,12 @@ export function search(name, submit, text = "") {
   return html("form", { role: "search", onsubmit }, input);
 }
 
+// Narrows the list of a folder. `go` gets the new prefix. People also paste whole keys, which may begin with `top`.
+export const beginsWith = (folder, prefix, go, top = "") => search("Begins with", (text) => {
+  const whole = top && text.startsWith(top) ? text.slice(top.length) : text.startsWith(folder) && text;
+  go(whole === false ? folder + text : whole);
+}, prefix.slice(folder.length));
+
 // Says what has failed. After a refusal, `places` gives links to what the user may see instead.
 export async function failure({ status, message }, places = () => []) {
   const others = status === 403 ? await places() : [];
@@ -77,57 +84,118 @@ export async function failure({ status, message }, places = () => []) {
     others.length > 0 && [" You may read:", ...others.flatMap((place) => [" ", place])]);
 }
 
-// A table that comes page by page. `load(next)` gives { items, next }. Returns a function that begins anew.
-export function pages(parent, { id = "rows", columns, load, empty, places }) {
-  let newest = 0;
-  async function more(before, from) {
-    const number = ++newest;
-    const page = await load(from).catch(async (why) => ({ items: [], next: from, error: await failure(why, places) }));
-    if (number !== newest) return;
-    const items = [...before, ...page.items];
-    show(parent, (items.length > 0 || !page.error) && rows(id, columns, items, empty), page.error,
-      page.next && html("p", { class: "more" }, button("Show more", () => more(items, page.next))));
+export const FRESH_MS = 5000;
+
+// Runs `load` now, and then again and again while `element` is on the page. A hidden tab asks nothing, and catches up
+// when it is shown.
+export async function keepFresh(element, load, pauseMs = FRESH_MS) {
+  do {
+    await load();
+    do {
+      const pause = new AbortController();
+      await new Promise((resolve) => {
+        setTimeout(resolve, pauseMs);
+        document.addEventListener("visibilitychange", resolve, { signal: pause.signal });
+      });
+      pause.abort();
+    } while (document.hidden && element.isConnected);
+  } while (element.isConnected);
+}
+
+let left; // the list in which the user has last followed a link
+
+// A table that comes page by page, and stays up to date unless it is `still`. `load(next)` gives { items, next }.
+// A user who comes back to the same `place` finds it as it was. Returns a function that loads the shown pages again.
+export function pages(parent, { id = "rows", columns, load, empty, places, still, place = location.hash }) {
+  let back = left?.place === place && left.id === id && left;
+  if (back) left = null;
+  let [depth, shown, newest, trouble] = [back?.depth ?? 1, [], 0, null];
+  let latest;
+  const begin = (known = []) => (latest = fill(known));
+  async function fill(known) {
+    const [number, got] = [++newest, [...known]];
+    let why, error;
+    try {
+      while (number === newest && got.length < depth && (got.length === 0 || got.at(-1).next)) {
+        got.push(await load(got.at(-1)?.next));
+      }
+    } catch (thrown) {
+      [why, error] = [thrown, await failure(thrown, places)];
+    }
+    if (number !== newest) return latest;
+    trouble = why;
+    if (!why || !isPassing(why) || got.length > shown.length) shown = got;
+    const items = shown.flatMap((page) => page.items);
+    const more = () => {
+      depth = shown.length + 1;
+      begin(shown);
+    };
+    show(parent, (items.length > 0 || !error) && rows(id, columns, items, empty), error,
+      shown.at(-1)?.next && html("p", { class: "more" }, button("Show more", more)));
+    if (back && parent.isConnected) scrollTo(0, back.y);
+    back = null;
   }
+  parent.addEventListener("click", ({ target }) => {
+    if (target.closest("a")) left = { place, id, depth, y: scrollY };
+  });
   show(parent, note("Loading…"));
-  more([]);
-  return () => more([]);
+  // Each refusal is a line in the audit log.
+  keepFresh(parent, () => (trouble ? trouble.status !== 403 : !still || newest === 0) && begin());
+  return () => begin();
 }
 
 // Returns a function that shows what `load` gives. It asks no more after a refusal.
 export function live(parent, load) {
-  let refused = false;
+  let [refused, begun, ended] = [false, 0, 0];
   return async (...given) => {
     if (refused) return;
-    show(parent, await load(...given).catch((why) => {
+    const number = ++begun;
+    const content = await load(...given).catch((why) => {
       refused = why.status === 403;
       return failure(why);
-    }));
+    });
+    if (number < ended) return; // a newer answer is shown
+    ended = number;
+    show(parent, content);
   };
+}
+
+// Like `live`, but it also runs by itself.
+export function followed(parent, load, pauseMs = FRESH_MS) {
+  const reload = live(parent, load);
+  keepFresh(parent, reload, pauseMs);
+  return reload;
 }
 
 // For `ask`: it takes the place of the form, so that nobody repeats the change. `copy` is a text to take along.
 export const finalText = (text, copy) => html("div", { class: "final" }, html("p", {}, text), copy &&
   html("textarea", { rows: 7, readonly: "", "aria-label": text, onfocus: ({ target }) => target.select() }, copy));
 
-// Runs `act` only after the user's yes. It stays open if that fails, or gives something to show.
+// Runs `act` only after the user's yes. It stays open if that fails, or gives something to show. Without a `verb`,
+// it only informs.
 export function ask(question, content, verb, act) {
   const deletes = ["Delete", "Revoke", "Take away"].includes(verb);
   const outcome = html("div", { role: "alert" });
-  const no = button("Cancel", () => dialog.close());
-  const yes = html("button", { class: deletes ? "main danger" : "main" }, verb);
+  const no = button(verb ? "Cancel" : "Close", () => dialog.close());
+  const yes = verb && html("button", { class: deletes ? "main danger" : "main" }, verb);
   async function onsubmit(event) {
     event.preventDefault();
-    yes.disabled = true;
+    // A call cannot be taken back, so the dialog stays until it can tell the outcome.
+    yes.disabled = no.disabled = true;
+    show(outcome, small("Waiting for the member…"));
     const result = await act().catch(({ status, message }) => html("p", { class: "error" }, linked(sentence(message)),
       [0, 503, 504].includes(status) && " It may still take effect."));
-    yes.disabled = false;
+    yes.disabled = no.disabled = false;
     if (!(result instanceof Node)) return dialog.close();
+    if (!dialog.open) dialog.showModal();
     outcome.replaceChildren(result);
     if (result.matches(".final")) [content, yes].flat().forEach((part) => part instanceof Node && part.remove());
     show(no, "Close");
     (outcome.querySelector("textarea") ?? no).focus();
   }
   function onclose() {
+    if (no.disabled && !dialog.open) dialog.showModal(); // after Escape, or a step back
+    if (dialog.open) return;
     dialog.remove();
     if (document.activeElement === document.body) byId("page").focus({ preventScroll: true });
   }

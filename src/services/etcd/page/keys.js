@@ -1,13 +1,13 @@
 // Stores and their keys: #/stores/NAME/keys/PREFIX, and #/stores/NAME/key/KEY.
 
-import { asText, escaped, unescaped, utf8 } from "./bytes.js";
+import { asText, escaped, escapedLines, hasStrayBackslash, unescaped, utf8 } from "./bytes.js";
 import { Charts, TIME } from "./charts.js";
 import { html, show } from "./dom.js";
 import { counted, number, size } from "./format.js";
-import { call, readable } from "./member.js";
+import { call, caller, mayWrite, readable } from "./member.js";
 import {
-  address, ask, box, button, colour, crumbs, deleteButton, fact, facts, field, link, live, note, pages, search,
-  section, small, title, value,
+  address, ask, beginsWith, box, button, checkbox, colour, crumbs, deleteButton, fact, facts, field, followed, link,
+  note, pages, section, small, title, value,
 } from "./parts.js";
 import { allStores, backupFact, copiesOf, quotaUse, stateFact, storesOf, storeTable } from "./stores.js";
 
@@ -37,6 +37,10 @@ export const tile = {
 const placeOf = (store, key, single) => ["stores", store, single ? "key" : "keys", escaped(key)];
 const folderOf = (key) => key.slice(0, key.lastIndexOf("/") + 1);
 const trail = (store, prefix) => crumbs(store, escaped(prefix), (text) => ["stores", store, "keys", text]);
+const rightsOf = (store) => (store === "default" ? "" : `/cairn/store/${store}/`);
+// Until the cluster is closed, its users' permissions hold only in the default store.
+const mayChange = (store, key, below) =>
+  (store !== "default" && caller.closed === false) || mayWrite(rightsOf(store) + key, below);
 // The end of the range of a prefix.
 const behind = (prefix) =>
   prefix.replace(/\xff+$/, "").replace(/[^]$/, (byte) => String.fromCharCode(byte.charCodeAt(0) + 1)) || "\0";
@@ -58,17 +62,37 @@ async function list(target, prefix, next = prefix || "\0") {
   return { items, next };
 }
 
-function edit(target, key, revision, text, then) {
+const STRAY = "A backslash must begin \\xNN. Write \\x5c for the backslash itself.";
+
+function edit(target, key, revision, bytes, then) {
   const name = html("input", { value: escaped(key), required: "", ...(revision && { disabled: "" }) });
   name.selectionStart = name.value.length;
-  const content = html("textarea", { rows: 10, spellcheck: false }, text);
-  ask(revision ? "Change the value" : "New key", [field("Key", name), field("Value", content)], "Save", () =>
-    call("keys/put", { target, revision }, { key: unescaped(name.value), value: utf8(content.value) }).then(then));
+  const content = html("textarea", { rows: 10, spellcheck: false });
+  const [escapes, count] = [checkbox("With escapes: \\xNN is one byte"), small()];
+  const spelled = (hasEscapes) => (hasEscapes ? escapedLines(bytes) : asText(bytes));
+  const entered = () => (escapes.control.checked ? unescaped : utf8)(content.value);
+  function check() {
+    name.setCustomValidity(hasStrayBackslash(name.value) ? STRAY : "");
+    content.setCustomValidity(escapes.control.checked && hasStrayBackslash(content.value) ? STRAY : "");
+    show(count, counted(entered().length, "byte"), !escapes.control.checked &&
+      /\\x[0-9a-f]{2}/i.test(content.value) && ". Without escapes, \\xNN is stored as four characters.");
+  }
+  escapes.control.checked = asText(bytes) === null;
+  content.value = spelled(escapes.control.checked);
+  name.oninput = content.oninput = check;
+  // An untouched value keeps its bytes, if both forms can spell them.
+  escapes.control.onchange = ({ target: { checked } }) => {
+    if (content.value === spelled(!checked)) content.value = spelled(checked) ?? content.value;
+    check();
+  };
+  check();
+  ask(revision ? "Change the value" : "New key", [field("Key", name), field("Value", content), escapes, count], "Save",
+    () => call("keys/put", { target, revision }, { key: unescaped(name.value), value: entered() }).then(then));
 }
 
 function openKey(root, target, key) {
   const head = (...actions) => title(trail(target, folderOf(key)), escaped(key), ...actions);
-  const load = live(root, async () => {
+  const load = followed(root, async () => {
     const [found] = (await call("keys", { target }, { key })).keys;
     if (!found) return [head(), note("There is no such key.")];
     const [{ revision }, bytes] = [found, atob(found.value)];
@@ -76,15 +100,14 @@ function openKey(root, target, key) {
     const remove = () => call("keys/delete", { target, revision }, { key })
       .then(() => location.replace(address(placeOf(target, folderOf(key)))));
     return [
-      head(text !== null && button("Edit", () => edit(target, key, revision, text, load)),
-        deleteButton("key", escaped(key), `It goes from the store ${target} at once.`, remove)),
+      head(mayChange(target, key) && [button("Edit", () => edit(target, key, revision, bytes, load)),
+        deleteButton("key", escaped(key), `It goes from the store ${target} at once.`, remove)]),
       facts(fact("Size", size(bytes.length)), fact("Version", number(found.version)),
         fact("Changed at revision", number(revision), `created at ${number(found.created)}`),
         fact("Lease", found.lease ?? "None")),
-      section(text === null ? "Value, with escapes" : "Value"), value(text ?? escaped(bytes)),
+      section(text === null ? "Value, with escapes" : "Value"), value(text ?? escapedLines(bytes)),
     ];
   });
-  load();
 }
 
 function openStore(root, name, prefix) {
@@ -98,13 +121,13 @@ function openStore(root, name, prefix) {
     },
     load: (next) => list(name, prefix, next),
     empty: "There are no keys here.",
-    places: async () => (await readable(name === "default" ? "" : `/cairn/store/${name}/`))
-      .map(({ key, single }) => link(placeOf(name, key, single))),
+    place: address(placeOf(name, prefix)),
+    places: () => readable(rightsOf(name)).map(({ key, single }) => link(placeOf(name, key, single))),
   });
-  const narrow = (text) => location.assign(address(placeOf(name, folder + unescaped(text))));
+  const narrow = (text) => location.assign(address(placeOf(name, unescaped(text))));
   show(root, title(link(["stores"], "Stores"), name), top,
-    section(trail(name, folder), search("Begins with", narrow, escaped(prefix.slice(folder.length))),
-      button("New key", () => edit(name, prefix, 0, "", reload))), keys, bottom);
+    section(trail(name, folder), beginsWith(escaped(folder), escaped(prefix), narrow),
+      mayChange(name, folder, true) && button("New key", () => edit(name, prefix, 0, "", reload))), keys, bottom);
   return (report) => {
     const store = allStores(report).find((each) => each.name === name);
     show(top, store && facts(stateFact(store), fact("Keys", number(store.keys), `revision ${number(store.revision)}`),

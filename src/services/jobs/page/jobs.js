@@ -4,7 +4,7 @@ import { html, show } from "./dom.js";
 import { counted, day, millis, number, span, word } from "./format.js";
 import { call } from "./member.js";
 import {
-  badge, bar, box, fact, facts, link, live, manualLink, pages, rows, section, small, title, tone, value,
+  badge, bar, box, fact, facts, followed, link, live, manualLink, pages, rows, section, small, title, tone, value,
 } from "./parts.js";
 
 export const tile = {
@@ -30,8 +30,9 @@ function task({ name, state, workers, attempts, progress }) {
     small([workers.join(" and "), attempts > 0 && counted(attempts, "attempt")].filter(Boolean).join(", ") || "–"));
 }
 
-function attempts(parent, { id: target, maps, reduces }) {
+function attempts(parent, { id: target, maps, reduces, ended_ms }) {
   return pages(parent, {
+    still: ended_ms,
     columns: {
       Task: (a) => [a.name, small(`attempt ${a.number}`)],
       State: (a) => [badge(a.state), small(a.status)],
@@ -57,7 +58,7 @@ function openJob(root, id) {
     own = asReported((await call("jobs", { target: id })).jobs[0]);
     if (own.state !== before?.state) {
       const list = html("div");
-      tried.replaceChildren(section("Attempts", !own.ended_ms && small("when this page was opened")), list);
+      tried.replaceChildren(section("Attempts"), list);
       attempts(list, own);
     }
     show(bottom, own.counters.length > 0 && [section("Counters"), rows("counters",
@@ -104,5 +105,5 @@ export function open({ root, path: [target, place, attempt] }) {
   if (!attempt) return target ? openJob(root, target) : openList(root);
   const log = box("log");
   show(root, title(link(["jobs", target]), "The end of stderr"), log);
-  live(log, () => call("jobs/log", { target, task: place, attempt }).then(value))();
+  followed(log, () => call("jobs/log", { target, task: place, attempt }).then(value));
 }

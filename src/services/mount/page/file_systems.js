@@ -2,9 +2,9 @@
 
 import { html } from "./dom.js";
 import { counted, day, number, size } from "./format.js";
-import { call, me } from "./member.js";
+import { call, caller } from "./member.js";
 import {
-  ask, badge, box, button, deleteButton, fact, facts, field, link, live, manualLink, rows, section, small,
+  ask, badge, box, button, deleteButton, fact, facts, field, finalText, link, live, manualLink, rows, section, small,
 } from "./parts.js";
 import { backupFact, listPage, quotaUse, stateFact, storePage } from "./stores.js";
 
@@ -23,13 +23,13 @@ function takeSnapshot(target) {
   const name = html("input", { required: "" });
   ask("Take a snapshot", field("Name", name), "Take", async () => {
     const [, ...warnings] = (await call("fs/snapshot", { target, key: name.value })).trim().split("\n");
-    return warnings.length > 0 && html("p", {}, `It is taken, but ${warnings.join("; ")}.`);
+    return warnings.length > 0 && finalText(`It is taken, but ${warnings.join("; ")}.`);
   });
 }
 
 async function details(store, report) {
   const target = store.name;
-  const [fs, { root }] = await Promise.all([describe(target), me()]);
+  const [fs, { root }] = [await describe(target), caller];
   const remove = ({ name }) => deleteButton("snapshot", `${target}@${name}`, "Files that only it has are lost.",
     () => call("fs/rm-snapshot", { target, key: name }));
   return [

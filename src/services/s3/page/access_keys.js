@@ -2,7 +2,7 @@
 
 import { html, show } from "./dom.js";
 import { day } from "./format.js";
-import { call } from "./member.js";
+import { call, caller } from "./member.js";
 import {
   ask, bdi, box, button, checkbox, code, deleteButton, field, finalText, link, pages, search, section, small,
   textInput, title,
@@ -27,6 +27,11 @@ function create({ user, own }, reload) {
   });
 }
 
+function holder({ user, account }) {
+  if (!user) return ["None", small("account ", bdi(account))];
+  return user.endsWith(":removed") ? [bdi(user.split(":")[0]), small("an earlier user")] : link(["users", user]);
+}
+
 // Returns a function that loads the table again.
 function keyTable(parent, { user, own }, filter = () => "") {
   const reload = pages(parent, {
@@ -34,11 +39,12 @@ function keyTable(parent, { user, own }, filter = () => "") {
     columns: {
       Name: (k) => [bdi(k.name), small(k.id.startsWith("console~") && "for the console's links and uploads")],
       Id: (k) => code(k.id),
-      ...(!user && { User: (k) => (k.user ? link(["users", k.user]) : ["None", small("account ", bdi(k.account))]) }),
+      ...(!user && { User: holder }),
       May: (k) => [k.may.replaceAll(",", ", "), small(bdi(k.where === "*" ? "all buckets" : k.where))],
       Created: (k) => day(k.created_ms),
       Actions: (k) => deleteButton("access key", k.name, "Its clients and its links lose their access at once.",
-        () => call(own ? "me/rm-access-key" : "access-keys/delete", { target: k.user, key: k.id }).then(reload)),
+        () => (own ? call("me/rm-access-key", { target: k.user, key: k.id })
+          : call("access-keys/delete", { target: k.user, key: k.name, id: k.id })).then(reload)),
     },
     async load(after) {
       const { keys, more } = await call("access-keys", { target: user, filter: filter(), after });
@@ -49,11 +55,13 @@ function keyTable(parent, { user, own }, filter = () => "") {
   return reload;
 }
 
-// `whose` has the `user`, and `own` if that is the caller. Only a closed cluster has keys of users.
-export function keysOf(whose, closed) {
+// `whose` has the `user`, and `own` if that is the caller. Only a closed cluster has keys of users, and a
+// user from a provider gets only temporary ones.
+export function keysOf(whose) {
   const list = box("keys");
   const reload = keyTable(list, whose);
-  return [section("Access keys for S3", closed && button("New access key", () => create(whose, reload))), list];
+  const offered = caller.closed && !(whose.own && caller.signed_on);
+  return [section("Access keys for S3", offered && button("New access key", () => create(whose, reload))), list];
 }
 
 export function open({ root }) {
@@ -63,5 +71,5 @@ export function open({ root }) {
   show(root, title(null, "Access keys", search("Name, id or user", (text) => {
     filter = text;
     reload();
-  }), button("New access key", () => create({}, reload))), list);
+  }), caller.root && button("New access key", () => create({}, reload))), list);
 }

@@ -1,8 +1,8 @@
 // Uploads files with the login. They go on while the user looks at other pages of the console.
 
 import { byId, html, show } from "./dom.js";
-import { sentence, size } from "./format.js";
-import { call } from "./member.js";
+import { counted, sentence, size } from "./format.js";
+import { call, caller, isPassing, kept } from "./member.js";
 import { ask, button, field } from "./parts.js";
 
 const PART_BYTES = 16 * 2 ** 20; // a failure repeats no more than this
@@ -11,17 +11,20 @@ const PARTS_AT_ONCE = 3;
 const TRIES = 4;
 const LEAST_PIECE_BYTES = 125_000;
 const MOST_PIECE_BYTES = 1_000_000; // each member takes a body of 1 MiB
+const KEPT = `cairn-uploads ${new URL(".", location).pathname}`;
 
 export const list = html("ul", { id: "uploads", class: "card", "aria-label": "Uploads" });
-const unfinished = new Set();
+const running = new Set(); // their AbortControllers
+const unstored = new Map(); // by row: the `target`, the `key`, and an `upload` whose parts may remain
+let mayEnd = false;
 let queue = Promise.resolve();
 let pieceBytes = LEAST_PIECE_BYTES;
 
 // One PUT, of an object or a part. Gives its ETag.
 async function put(form, blob, signal, onSent) {
   for (let offset = 0, transfer; ;) {
-    signal.throwIfAborted();
     const [piece, began] = [await blob.slice(offset, offset + pieceBytes).arrayBuffer(), performance.now()];
+    signal.throwIfAborted();
     const last = offset + piece.byteLength === blob.size;
     const answer = await call(last && !form.upload ? "objects/put" : "objects/send",
       { ...form, size: blob.size, offset, transfer }, {}, { payload: piece });
@@ -38,18 +41,21 @@ async function withRetries(signal, act) {
     try {
       return await act();
     } catch (why) {
-      if (tries === TRIES || signal.aborted || ![0, 429, 503].includes(why.status)) throw why;
+      if (tries === TRIES || signal.aborted || !isPassing(why)) throw why;
       await new Promise((resolve) => setTimeout(resolve, 1000 * 2 ** tries));
     }
   }
 }
 
-async function putInParts({ target, key, only_new, type }, file, stop, onSent) {
+const abortParts = (form) => call("objects/abort", form, {}, { keepalive: true }).catch(() => {});
+
+async function putInParts({ target, key, only_new, type }, file, stop, onSent, onBegun) {
   const partBytes = Math.max(PART_BYTES, Math.ceil(file.size / MOST_PARTS));
   const sent = Array(Math.ceil(file.size / partBytes)).fill(0);
   const { upload } = await call("objects/begin", { target, key, only_new, type });
   const [form, etags] = [{ target, key, upload }, []];
-  const abort = () => call("objects/abort", form, {}, { keepalive: true }).catch(() => {});
+  const abort = () => abortParts(form);
+  onBegun(form);
   let next = 0;
   async function sendParts() {
     while (next < sent.length) {
@@ -64,6 +70,7 @@ async function putInParts({ target, key, only_new, type }, file, stop, onSent) {
   addEventListener("pagehide", abort); // or the parts would keep their space
   try {
     await Promise.all(Array.from({ length: PARTS_AT_ONCE }, sendParts));
+    stop.signal.throwIfAborted();
     await withRetries(stop.signal, () => call("objects/complete", { ...form, only_new, etags: etags.join(" ") }));
   } catch (why) {
     stop.abort(why);
@@ -73,6 +80,12 @@ async function putInParts({ target, key, only_new, type }, file, stop, onSent) {
     removeEventListener("pagehide", abort);
   }
 }
+
+const dismiss = (name, row) => button(name, () => {
+  row.remove();
+  unstored.delete(row);
+  byId("page").focus({ preventScroll: true });
+});
 
 // Replaces an object only after the user's yes.
 function enqueue(row, target, key, file, replaces = false) {
@@ -87,10 +100,7 @@ function enqueue(row, target, key, file, replaces = false) {
   }
   const choices = (verb, replace) => [
     button(verb, () => enqueue(row, target, key, file, replace), replace ? "danger" : ""),
-    button("Skip", () => {
-      row.remove();
-      byId("page").focus({ preventScroll: true });
-    }),
+    dismiss("Skip", row),
   ];
   function onSent(bytes) {
     if (stop.signal.aborted) return; // another part has failed
@@ -101,31 +111,39 @@ function enqueue(row, target, key, file, replaces = false) {
     const form = { target, key, only_new: +!replaces, type: file.type };
     try {
       stop.signal.throwIfAborted();
-      await (file.size > PART_BYTES ? putInParts(form, file, stop, onSent) : put(form, file, stop.signal, onSent));
+      await (file.size > PART_BYTES ? putInParts(form, file, stop, onSent, (begun) => unstored.set(row, begun))
+        : put(form, file, stop.signal, onSent));
+      unstored.delete(row);
       tell("Stored", "stored");
       list.dispatchEvent(new CustomEvent("stored", { detail: target }));
     } catch ({ name: kind, status, message }) {
+      if (status !== 401 && !isPassing({ status })) unstored.delete(row); // the login goes on, and the row stays
       if (kind === "AbortError") tell("Cancelled", "quiet", ...choices("Try again", replaces));
       else if (status === 409) tell(sentence(message), "quiet", ...choices("Replace", true));
       else tell(sentence(message), "error", ...choices("Try again", replaces));
     }
     state.role = "status"; // only now, or a screen reader would read each step
-    unfinished.delete(row);
+    running.delete(stop);
   }
   tell("Waiting", "quiet", button("Cancel", () => {
     stop.abort();
     show(state, "Cancelling");
   }));
   row.append(bar);
-  unfinished.add(row);
+  running.add(stop);
+  unstored.set(row, { target, key });
   queue = queue.then(run);
+}
+
+function forgetStored() {
+  for (const row of list.querySelectorAll("li:has(.stored)")) row.remove();
 }
 
 export function choose(target, folder) {
   const files = html("input", { type: "file", multiple: "", required: "" });
   const where = html("input", { value: folder, placeholder: "The top of the bucket", spellcheck: false });
   ask(`Upload to ${target}`, [field("Files", files), field("Folder", where)], "Upload", async () => {
-    for (const row of list.querySelectorAll("li:has(.stored)")) row.remove();
+    forgetStored();
     for (const file of files.files) {
       const row = list.appendChild(html("li", { tabindex: -1 }));
       enqueue(row, target, where.value.replace(/[^/]$/, "$&/") + file.name, file);
@@ -133,4 +151,40 @@ export function choose(target, folder) {
   });
 }
 
-addEventListener("beforeunload", (event) => unfinished.size > 0 && event.preventDefault());
+// Runs `act` once no upload needs the login any more. It asks before it cancels them.
+export function endThen(act) {
+  if (running.size === 0) return act();
+  const effect = html("p", {}, `That ends ${counted(running.size, "unfinished upload")}.`);
+  ask("Log out now?", effect, "Log out", async () => {
+    for (const stop of running) stop.abort();
+    await queue;
+    await act();
+  });
+}
+
+// The login has ended, so it is no use to stay.
+export function letPageEnd() {
+  mayEnd = true;
+}
+
+// Tells the user about the uploads that ended with this tab's last page, and frees their parts.
+export function reportInterrupted() {
+  if (caller.name === undefined || !(KEPT in kept)) return;
+  const { user, all } = JSON.parse(kept[KEPT]);
+  delete kept[KEPT];
+  for (const form of user === caller.name ? all : []) {
+    if (form.upload) abortParts(form);
+    const row = list.appendChild(html("li"));
+    row.append(html("bdi", {}, `${form.target}/${form.key}`), html("span", {},
+      html("span", { class: "error", role: "status" }, "Interrupted. Upload it again."), dismiss("Dismiss", row)));
+  }
+}
+
+addEventListener("hashchange", forgetStored);
+addEventListener("beforeunload", (event) => {
+  if (running.size > 0 && !mayEnd) event.preventDefault();
+});
+// Not earlier, or a copy of this tab would take running uploads for its own.
+addEventListener("pagehide", () => {
+  if (unstored.size > 0) kept[KEPT] = JSON.stringify({ user: caller.name, all: [...unstored.values()] });
+});

@@ -9,6 +9,7 @@
 #include "src/cluster/membership/ip_address.h"
 #include "src/env/loops.h"
 #include "src/objects/catalog/default_key.h"
+#include "src/objects/catalog/policy.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/objects/node/node.h"
 #include "src/services/s3/gateway/outcomes.h"
@@ -157,6 +158,44 @@ class DataLoopHandler {
   env::RoutineSet<uint64_t> running_;
 };
 
+using Probe = env::Future<Result<catalogpb::ReadReply>>;
+
+// Begins a read that does no work, and only has the caller judged.
+Probe BeginProbe(ConsoleVisit& visit, const std::string& bucket, catalogpb::Read read) {
+  *read.mutable_caller() = visit.caller;
+  read.set_bucket(bucket);
+  Probe probe;
+  visit.writer.client.Read(std::move(read), probe.Setter());
+  return probe;
+}
+
+// The page knows the user's own permissions, but a policy may allow more. Gives the names of the
+// changes that the caller may make to the target, or to its object `key`.
+env::Routine<std::vector<std::string>> AllowedChanges(ConsoleVisit& visit) {
+  using catalogpb::Action;
+  std::vector<std::pair<Action::Name, Probe>> probes;
+  for (const Action::Name action :
+       {Action::PutObject, Action::DeleteObject, Action::DeleteObjectVersion,
+        Action::AbortMultipartUpload, Action::PutBucketVersioning, Action::DeleteBucket}) {
+    catalogpb::Read read;
+    read.set_action(action);
+    if (objects::IsOnBucket(action)) {
+      read.set_get_bucket(true);
+    } else {
+      read.set_key(visit.request.Get("key"));
+      read.mutable_may();
+    }
+    probes.emplace_back(action, BeginProbe(visit, visit.request.Get("target"), std::move(read)));
+  }
+  std::vector<std::string> allowed;
+  for (const auto& each : probes) {
+    const Result<catalogpb::ReadReply> verdict = co_await each.second;
+    if (!verdict.ok() || verdict->outcome() != catalogpb::ACCESS_DENIED)
+      allowed.push_back(Action::Name_Name(each.first));
+  }
+  co_return allowed;
+}
+
 // The buckets whose names have the text `filter`, or the one that is the target.
 ConsoleAnswer ShowBuckets(ConsoleVisit& visit) {
   catalogpb::Read read;
@@ -164,17 +203,40 @@ ConsoleAnswer ShowBuckets(ConsoleVisit& visit) {
   const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
   if (!reply.ok()) co_return reply.status();
   const std::string filter = visit.request.Get("filter"), after = visit.request.Get("after");
-  std::vector<std::string> rows;
+  catalogpb::Read list_all;
+  list_all.mutable_list_objects();
+  std::vector<const catalogpb::Bucket*> shown;
+  std::vector<Probe> lists_all;
   size_t left = 0;
   for (const catalogpb::Bucket& bucket : reply->buckets()) {
     if (bucket.name() <= after || bucket.name().find(filter) == std::string::npos) continue;
     if (++left > kConsoleRows) continue;
+    shown.push_back(&bucket);
+    if (!visit.request.root) lists_all.push_back(BeginProbe(visit, bucket.name(), list_all));
+  }
+  std::vector<std::string> rows;
+  for (const catalogpb::Bucket* const bucket : shown) {
+    // The figures would tell a user with one prefix about the others.
+    bool sees_all = visit.request.root;
+    if (!sees_all) {
+      const Probe& probe = lists_all[rows.size()];
+      const Result<catalogpb::ReadReply> verdict = co_await probe;
+      if (!verdict.ok()) co_return verdict.status();
+      sees_all = verdict->outcome() == catalogpb::OK;
+    }
     JsonObject row;
-    row.Text("name", bucket.name()).Text("account", bucket.account());
-    row.Number("created_ms", bucket.created()).Number("quota_bytes", bucket.quota());
-    row.Number("objects", bucket.objects()).Number("versions", bucket.versions());
-    row.Number("bytes", bucket.bytes()).Bool("public", bucket.is_public());
-    row.Text("versioning", Versioning_Name(bucket.versioning())).Bool("lock", bucket.has_lock());
+    row.Text("name", bucket->name()).Text("account", bucket->account());
+    row.Number("created_ms", bucket->created()).Bool("public", bucket->is_public());
+    row.Text("versioning", Versioning_Name(bucket->versioning())).Bool("lock", bucket->has_lock());
+    if (sees_all) {
+      row.Number("objects", bucket->objects()).Number("versions", bucket->versions());
+      row.Number("bytes", bucket->bytes()).Number("upload_bytes", bucket->upload_bytes());
+      row.Number("quota_bytes", bucket->quota());
+    }
+    if (read.has_get_bucket() && bucket->has_policy() && !visit.request.root) {
+      const std::vector<std::string> allowed = co_await AllowedChanges(visit);
+      row.Texts("allowed", allowed);
+    }
     rows.push_back(row.End());
   }
   co_return JsonObject().List("buckets", rows).Number("more", left - rows.size()).End();
@@ -210,7 +272,27 @@ ConsoleAnswer ShowObjects(ConsoleVisit& visit) {
   JsonObject page;
   if (reply->truncated())
     page.Text("next", reply->next()).Text("next_version", VersionText(reply->next_id()));
+  page.Bool("versioned", reply->versioned());
   co_return page.List("folders", folders).List("objects", rows).End();
+}
+
+// One page of the open multipart uploads below the prefix `key`.
+ConsoleAnswer ShowUploads(ConsoleVisit& visit) {
+  catalogpb::Read read;
+  catalogpb::List& list = *read.mutable_list_uploads();
+  list.set_prefix(visit.request.Get("key"));
+  list.set_limit(kConsoleRows);
+  list.set_after(visit.request.Get("after"));
+  if (!list.after().empty()) list.set_after_upload(UploadIdOfText(visit.request.Get("upload")));
+  const Result<catalogpb::ReadReply> reply = co_await ReadCatalog(visit, read);
+  if (!reply.ok()) co_return reply.status();
+  std::vector<std::string> rows;
+  for (const catalogpb::Upload& upload : reply->uploads()) {
+    JsonObject row;
+    row.Text("key", upload.key()).Text("upload", UploadIdText(upload.id()));
+    rows.push_back(row.Number("bytes", upload.bytes()).Number("time_ms", upload.created()).End());
+  }
+  co_return JsonObject().List("uploads", rows).Bool("more", reply->truncated()).End();
 }
 
 Status ChooseVersion(const console::ConsoleRequest& request, auto* message) {
@@ -294,10 +376,12 @@ console::ConsoleCalls::Handler OnDataLoop(console::ConsoleCalls& calls,
 
 void AddObjectCalls(HostedGateway& hosted, const std::string& region,
                     console::ConsoleCalls& calls) {
-  constexpr console::ConsoleCall kBuckets{"buckets", "target filter after", console::Level::kUser,
-                                          audit::Kind::kAccess};
+  constexpr console::ConsoleCall kBuckets{"buckets", "target key filter after",
+                                          console::Level::kUser, audit::Kind::kAccess};
   constexpr console::ConsoleCall kObjects{"objects", "target key versions after after_version",
                                           console::Level::kRead, audit::Kind::kAccess};
+  constexpr console::ConsoleCall kObjectsUploads{"objects/uploads", "target key after upload",
+                                                 console::Level::kRead, audit::Kind::kAccess};
   constexpr console::ConsoleCall kObjectsLink{"objects/link", "target key version seconds host",
                                               console::Level::kRead, audit::Kind::kChange};
   constexpr console::ConsoleCall kObjectsDelete{"objects/delete", "target key version etag",
@@ -308,6 +392,7 @@ void AddObjectCalls(HostedGateway& hosted, const std::string& region,
   const auto sign = std::bind_front(SignLink, signed_region);
   calls.Add(kBuckets, OnDataLoop(calls, ShowBuckets));
   calls.Add(kObjects, OnDataLoop(calls, ShowObjects));
+  calls.Add(kObjectsUploads, OnDataLoop(calls, ShowUploads));
   calls.Add(kObjectsLink, OnDataLoop(calls, sign));
   calls.Add(kObjectsDelete, OnDataLoop(calls, DeleteShownObject));
   AddGatewayCalls(hosted.inner_port(), signed_region, calls);

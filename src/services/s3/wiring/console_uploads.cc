@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "src/base/invalid.h"
+#include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/names.h"
 #include "src/services/s3/protocol/xml.h"
@@ -28,6 +29,10 @@ Status StatusOfAnswer(const Result<ClientAnswer>& answer) {
   return {may_pass ? StatusCode::kUnavailable : StatusCode::kFailedPrecondition, why};
 }
 
+bool FitsHeader(std::string_view text) {
+  return std::ranges::all_of(text, [](uint8_t c) { return c >= ' ' && c <= '~'; });
+}
+
 // The names are checked here, because other paths would mean other operations.
 Result<ClientRequest> BucketRequest(const char* method, const console::ConsoleRequest& request) {
   if (const MaybeError error = CheckBucketName(request.Get("target")))
@@ -41,8 +46,7 @@ Result<ClientRequest> ObjectRequest(const char* method, const console::ConsoleRe
   if (const MaybeError error = CheckKey(request.Get("key"))) return Invalid(error->message);
   made->path += '/' + request.Get("key");
   const std::string type = request.Get("type");
-  if (std::ranges::any_of(type, [](uint8_t c) { return c < ' ' || c > '~'; }))
-    return Invalid("the content type must be printable ASCII");
+  if (!FitsHeader(type)) return Invalid("the content type must be printable ASCII");
   if (!type.empty()) made->headers.emplace_back("content-type", type);
   if (request.Number("only_new") != 0) made->headers.emplace_back("if-none-match", "*");
   return made;
@@ -68,6 +72,32 @@ class GatewayCalls {
     const Result<std::string> answer = co_await Ask(visit, *asked, "");
     if (!answer.ok()) co_return answer;
     if (existed) co_return Status(StatusCode::kAlreadyExists, "this bucket exists already");
+    co_return JsonObject().End();
+  }
+
+  console::ConsoleAnswer SetVersioning(ConsoleVisit& visit) const {
+    Result<ClientRequest> asked = BucketRequest("PUT", visit.request);
+    if (!asked.ok()) co_return asked.status();
+    asked->query.emplace_back("versioning", "");
+    XmlWriter xml("VersioningConfiguration");
+    xml.Text("Status", visit.request.Get("state"));
+    const std::string body = xml.Finish();
+    const Result<std::string> answer = co_await Ask(visit, *asked, body);
+    if (!answer.ok()) co_return answer;
+    co_return JsonObject().End();
+  }
+
+  // Copies an older version onto its key.
+  console::ConsoleAnswer RestoreVersion(ConsoleVisit& visit) const {
+    Result<ClientRequest> asked = ObjectRequest("PUT", visit.request);
+    if (!asked.ok()) co_return asked.status();
+    const std::string version = visit.request.Get("version");
+    if (version.empty() || !FitsHeader(version))
+      co_return Invalid("the version id does not come from here");
+    asked->headers.emplace_back(
+        "x-amz-copy-source", PercentEncoded(asked->path, UrlPart::kPath) + "?versionId=" + version);
+    const Result<std::string> answer = co_await Ask(visit, *asked, "");
+    if (!answer.ok()) co_return answer;
     co_return JsonObject().End();
   }
 
@@ -220,6 +250,10 @@ void AddGatewayCalls(const InnerPort& port, const std::string& region,
                                                 audit::Kind::kChange};
   constexpr console::ConsoleCall kBucketsDelete{"buckets/delete", "target", console::Level::kWhole,
                                                 audit::Kind::kChange};
+  constexpr console::ConsoleCall kBucketsVersioning{"buckets/versioning", "target state",
+                                                    console::Level::kWhole, audit::Kind::kChange};
+  constexpr console::ConsoleCall kObjectsRestore{"objects/restore", "target key version",
+                                                 console::Level::kWrite, audit::Kind::kChange};
   constexpr console::ConsoleCall kObjectsPut{
       "objects/put", "target key type only_new upload part size offset transfer bytes",
       console::Level::kWrite, audit::Kind::kChange};
@@ -241,6 +275,8 @@ void AddGatewayCalls(const InnerPort& port, const std::string& region,
   };
   calls.Add(kBucketsCreate, handler(&GatewayCalls::ChangeBucket, true));
   calls.Add(kBucketsDelete, handler(&GatewayCalls::ChangeBucket, false));
+  calls.Add(kBucketsVersioning, handler(&GatewayCalls::SetVersioning));
+  calls.Add(kObjectsRestore, handler(&GatewayCalls::RestoreVersion));
   calls.Add(kObjectsPut, handler(&GatewayCalls::SendPiece, true));
   calls.Add(kObjectsComplete, handler(&GatewayCalls::EndParts, true));
   calls.Add(kObjectsSend, handler(&GatewayCalls::SendPiece, false));

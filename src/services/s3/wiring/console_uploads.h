@@ -1,4 +1,4 @@
-// The console's calls that are requests of S3: uploads, and making and removing buckets. They go to
+// The console's calls that are requests of S3: uploads, copies, and changes of buckets. They go to
 // this member's gateway, signed with the user's key, so the gateway judges and audits them.
 #pragma once
 

@@ -1,6 +1,6 @@
 // ZooKeeper's tree: #/zookeeper/PATH.
 
-import { asText, escaped } from "./bytes.js";
+import { asText, escapedLines } from "./bytes.js";
 import { show } from "./dom.js";
 import { counted, day, number, size, span } from "./format.js";
 import { call, readable } from "./member.js";
@@ -25,18 +25,20 @@ function describe(node) {
     facts(fact("Kind", ...kindOf(node)), fact("Children", number(node.child_count)),
       fact("Version", number(node.version), node.changed_ms && `of ${day(node.changed_ms)}`),
       fact("Data", size(data.length), `ACL ${node.acl.map(entry).join(", ")}`)),
-    data && value(asText(data) ?? escaped(data)), section("Children"),
+    data && asText(data) === null && section("Data, with escapes"),
+    data && value(asText(data) ?? escapedLines(data)), section("Children"),
   ];
 }
 
-export function open({ root, path, report: first }) {
+export function open({ root, path, report: first, reopen }) {
   const names = path.filter(Boolean);
   const key = `/${names.join("/")}`;
   const [top, children, bottom] = [box("summary"), box("children"), box("details")];
   const above = crumbs("ZooKeeper", key.slice(1, key.lastIndexOf("/") + 1), (prefix) => ["zookeeper", prefix]);
   show(root, key === "/" ? title(null, "ZooKeeper") : title(above, key), top, children, bottom);
   if (storesOf(first, "zookeeper").length === 0) {
-    return show(top, note("No member serves ZooKeeper. ", manualLink(tile.manual)));
+    show(top, note("No member serves ZooKeeper. ", manualLink(tile.manual)));
+    return (report) => storesOf(report, "zookeeper").length > 0 && reopen();
   }
   pages(children, {
     columns: { Name: (name) => link(["zookeeper", ...names, name]) },
@@ -45,7 +47,7 @@ export function open({ root, path, report: first }) {
       show(top, describe(node));
       return { items: node.children, next: node.more && node.children.at(-1) };
     },
-    places: async () => (await readable("/cairn/zookeeper/")).map(({ text }) => link(["zookeeper", text], `/${text}`)),
+    places: () => readable("/cairn/zookeeper/").map(({ text }) => link(["zookeeper", text], `/${text}`)),
   });
   return (report) => show(bottom, key === "/" && copiesOf(storesOf(report, "zookeeper")[0]));
 }
