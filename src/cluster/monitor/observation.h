@@ -35,7 +35,8 @@ struct Observation {
     NodeId witness = kNobody;
     bool moving = false;
     bool balanced = false;
-    GroupId owner = {};  // of a shard
+    GroupId owner = {};       // of a shard
+    int64_t quota_bytes = 0;  // by this member's flags; it counts until a copy tells its own
   };
 
   env::Time now;

@@ -33,9 +33,10 @@ class StoreSurvey {
       to_.set_revision(newest_->revision());
       to_.set_keys(newest_->keys());
       to_.set_data_bytes(newest_->data_bytes());
-      if (newest_->quota_bytes() > 0) to_.set_quota_bytes(newest_->quota_bytes());
       *to_.mutable_alarms() = newest_->alarms();
     }
+    const int64_t quota = newest_ != nullptr ? newest_->quota_bytes() : record_.quota_bytes;
+    if (quota > 0) to_.set_quota_bytes(quota);
     std::sort(to_.mutable_copies()->pointer_begin(), to_.mutable_copies()->pointer_end(),
               [](const Store::Copy* a, const Store::Copy* b) { return a->member() < b->member(); });
     to_.set_state(State());

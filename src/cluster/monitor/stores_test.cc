@@ -68,6 +68,16 @@ TEST(Stores, AMemberThatHasStoppedOpensNoCopy) {
   EXPECT_EQ(MembersHoldingUp(report.stores(0)), std::vector<std::string>{"m1"});
 }
 
+TEST(Stores, AStoreHasItsQuotaBeforeAnyCopyHasOpened) {
+  Observation seen;
+  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1)}});
+  seen.stores.back().quota_bytes = 1 << 30;
+  const cairnpb::Vitals vitals;
+  cairnpb::Report report;
+  DescribeStores(seen, {{NodeId(1), {"m1", true, &vitals}}}, &report);
+  EXPECT_EQ(report.stores(0).quota_bytes(), 1 << 30);
+}
+
 TEST(Stores, AShardedStoreWithoutShardsIsNotWell) {
   EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}, {5, 1}}, "sharded").state(), cairnpb::Store::DEGRADED);
 }

@@ -14,6 +14,12 @@
 namespace cairn::status {
 namespace {
 
+// 0: none. The flag limits each shard, but not their sum.
+int64_t QuotaOf(const placement::StoreRecord& record, const router::EtcdFrontEnd& clients) {
+  const bool sharded = record.kind == placement::kShardedKind;
+  return std::max<int64_t>(sharded ? record.quota_bytes : clients.QuotaOf(record.group), 0);
+}
+
 constexpr env::Duration kLoopTimeout = env::milliseconds(200);
 
 std::string DamageOf(const member::GroupMember& group) {
@@ -50,7 +56,8 @@ void AddDamageOfCopies(member::HostView& view, frontend::MetricsText* page) {
   }
 }
 
-void AddStores(const placement::StoreMap& stores, monitor::Observation* seen) {
+void AddStores(const placement::StoreMap& stores, const router::EtcdFrontEnd& clients,
+               monitor::Observation* seen) {
   for (const auto& [id, record] : stores.all()) {
     seen->stores.push_back({id,
                             record.name,
@@ -60,6 +67,7 @@ void AddStores(const placement::StoreMap& stores, monitor::Observation* seen) {
                             record.wanted.witness,
                             record.moving()});
     seen->stores.back().balanced = record.balanced;
+    seen->stores.back().quota_bytes = QuotaOf(record, clients);
     seen->stores.back().owner = record.owner;
     for (const NodeId holder : record.holders) {
       if (!record.wanted.Has(holder)) seen->stores.back().leaving.push_back(holder);
@@ -141,9 +149,8 @@ cairnpb::Vitals StatusSource::DescribeLoop(member::HostView& view) const {
     cairnpb::Vitals::Copy* const copy = vitals.add_copies();
     copy->set_group(id.value);
     copy->set_failure(monitor::Printable(failure.message()));
-    // The flag limits each shard, but not their sum.
     const bool sharded = record.kind == placement::kShardedKind;
-    copy->set_quota_bytes(std::max<int64_t>(sharded ? record.quota_bytes : clients.QuotaOf(id), 0));
+    copy->set_quota_bytes(QuotaOf(record, clients));
     if (group != nullptr) DescribeCopy(*group, clients, copy);
     if (record.is_shard() || (!sharded && !placement::HasEtcdApi(record.kind))) continue;
     if (group != nullptr) copy->set_users(group->directory().enabled());
@@ -216,7 +223,7 @@ monitor::Observation StatusSource::Observe() const {
   seen.keys = store.keys;
   seen.leases = group.lessor().count();
   seen.users = group.directory().enabled();
-  AddStores(host_.stores(), &seen);
+  AddStores(host_.stores(), port_.front_end(), &seen);
   return seen;
 }
 
