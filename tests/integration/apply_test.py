@@ -421,6 +421,17 @@ class Standalone(unittest.TestCase):
             self.assertIn(named, self.server.log_text())
         self.assertNotRegex(self.server.log_text(), f"hush|127.0.0.1:{self.ports[1]}")
 
+    def test_names_that_minio_takes(self):
+        self.start(MINIO_ROOT_USER="a+b@c", MINIO_ROOT_PASSWORD="hush-plus", MINIO_DEFAULT_BUCKETS="box",
+                   MINIO_REGION="eu_west", MINIO_SITE_REGION="other", MINIO_DOMAIN="one.test,s3.one.test,my_s3")
+        s3 = self.client("a+b@c", "hush-plus")
+        s3.region = "eu_west"
+        s3.put("box/k", b"text").ok()
+        s3.send(s3.presign("GET", "box/k")).ok()
+        for host, path in (("box.one.test", "k"), ("box.s3.one.test", "k"), ("box.my_s3", "k"),
+                           ("s3.one.test", "box/k")):
+            self.assertEqual(s3.get(path, headers={"host": host}).body, b"text", host)
+
     def test_a_refused_start_writes_nothing(self):
         (self.folder / "data/.minio.sys").mkdir(parents=True)
         for status, words, variables in ((1, "import-s3", {}), (2, "set both", {"MINIO_ROOT_USER": "abc"}),
@@ -439,6 +450,8 @@ class Standalone(unittest.TestCase):
             done = run_cairn(*self.words, environment={"TMPDIR": str(self.folder), **variables})
             self.assertEqual((done.returncode, words in done.stderr), (status, True), done.stderr)
         self.assertEqual([path.name for path in self.folder.rglob("*")], ["data", ".minio.sys"])
+        (self.folder / "tls.crt").touch()
+        self.assertIn("lacks public.crt", run_cairn(*self.words, f"--certs-dir={self.folder}").stderr)
 
 
 if __name__ == "__main__":

@@ -119,6 +119,15 @@ class Standalone {
     return names.ok() ? *std::move(names) : std::vector<std::string>();
   }
 
+  // Such as ETCD_BACKUP_REPOSITORY=/data/backups.
+  bool IsOwnFolder(const std::string& path) const {
+    return std::ranges::any_of(call_.environment, [&path](const std::string& variable) {
+      const std::string value = variable.substr(variable.find('=') + 1) + '/';
+      return (variable.starts_with("ETCD_") || variable.starts_with("TMPDIR=")) &&
+             value.starts_with(path + '/');
+    });
+  }
+
   // Compose files make MinIO's buckets with mkdir.
   void DeclareFolders() {
     std::vector<declare::Bucket>& buckets = settings_.declared.buckets;
@@ -126,7 +135,7 @@ class Standalone {
       if (name.starts_with('.') || name.starts_with("cairn.") || name == "lost+found") continue;
       const std::string path = folder_ + "/" + name;
       const Result<std::vector<std::string>> inside = files_.List(path);
-      if (!inside.ok()) continue;
+      if (!inside.ok() || IsOwnFolder(path)) continue;
       if (!inside->empty()) {
         settings_.warnings.push_back("the folder " + Quoted(path) +
                                      " is no bucket, and its files are not served; upload them");
@@ -195,8 +204,12 @@ class Standalone {
     if (!call_.Variable("ETCD_S3_CERT_FILE").empty()) return true;
     if (settings_.needs_tls)
       return Invalid("MINIO_SCHEME is https; give --certs-dir, with public.crt and private.key");
+    const bool meant = files_.Exists(certs + "/private.key") || files_.Exists(certs + "/tls.crt");
+    if (meant && call_.Has("certs-dir"))
+      return Invalid(Quoted(certs) +
+                     " lacks public.crt; name the files public.crt and private.key");
     // MinIO's chart always gives that flag.
-    if (call_.Has("certs-dir") || files_.Exists(certs + "/private.key"))
+    if (meant || call_.Has("certs-dir"))
       settings_.warnings.push_back(Quoted(certs) +
                                    " has no public.crt, so S3 is served without TLS");
     return false;

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "src/base/log.h"
+#include "src/base/text.h"
 #include "src/cluster/membership/ip_address.h"
 #include "src/services/frontend/config/flag_reader.h"
 #include "src/services/objects/flags.h"
@@ -35,9 +36,11 @@ constexpr std::array kS3Flags = std::to_array<FlagSpec>({
 
 static_assert(std::ranges::is_sorted(kS3Flags, {}, &FlagSpec::name));
 
-std::string ReadName(std::string_view flag, const char* example, Reader* reader) {
-  const std::string name = reader->Text(flag);
-  const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '.'; };
+std::string CheckedName(std::string_view flag, const std::string& name, const char* example,
+                        Reader* reader) {
+  const auto fits = [](char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '.' || c == '_';
+  };
   if (!std::ranges::all_of(name, fits) || name.starts_with('.') || name.ends_with('.'))
     reader->RefuseValue(flag, std::string(": give a name such as ") + example);
   return name;
@@ -73,9 +76,13 @@ void ReadGateway(const FlagValues& values, Common* member, Reader* reader, S3Con
   CheckListenUrls("listen-s3-urls", urls, reader);
   s3->listen = ToAddresses(urls);
   if (!urls.empty()) s3->url = urls.front().text;
-  s3->domain = absl::AsciiStrToLower(ReadName("s3-domain", "s3.example.com", reader));
+  const std::string listed = absl::AsciiStrToLower(reader->Text("s3-domain"));
+  std::vector<std::string> domains;
+  for (const std::string_view domain : SplitList(listed))
+    domains.push_back(CheckedName("s3-domain", std::string(domain), "s3.example.com", reader));
+  s3->domain = Join(domains, ",");
   s3->cors_origins = values.GetList("s3-cors-origins");
-  s3->region = ReadName("s3-region", "us-east-1", reader);
+  s3->region = CheckedName("s3-region", reader->Text("s3-region"), "us-east-1", reader);
   ReadGatewayTls(urls, *member, reader, s3);
   for (const std::string& proxy : values.GetList("s3-trusted-proxies")) {
     if (s3->trusted_proxies.emplace_back(membership::IpNetworkBytes(proxy)).empty())
@@ -124,10 +131,10 @@ Result<S3Config> ReadS3(const FlagValues& values, Common* member) {
 
 Status CheckChosenKey(std::string_view id, std::string_view secret) {
   const auto in_id = [](char c) {
-    return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@';
+    return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@' || c == '+';
   };
   if (id.size() < 3 || id.size() > 128 || !std::ranges::all_of(id, in_id))
-    return Invalid("the id of a key needs 3 to 128 of A-Z, a-z, 0-9 and ._-@");
+    return Invalid("the id of a key needs 3 to 128 of A-Z, a-z, 0-9 and ._-@+");
   const auto is_control = [](unsigned char c) { return absl::ascii_iscntrl(c); };
   if (secret.size() < 8 || secret.size() > 128 || std::ranges::any_of(secret, is_control))
     return Invalid("the secret of a key needs 8 to 128 printable bytes, in the file's first line");

@@ -18,14 +18,18 @@ constexpr std::array<std::string_view, 6> kStoredHeaderNames = {
     "cache-control",    "content-disposition", "content-encoding",
     "content-language", "content-type",        "expires"};
 
-// Empty if the host names none.
-std::string BucketOfHost(std::string_view host, std::string_view domain) {
+// Empty if the host names none. `domains` has commas, and the longest that fits counts.
+std::string BucketOfHost(std::string_view host, std::string_view domains) {
   const std::string name = absl::AsciiStrToLower(std::string(host.substr(0, host.find(':'))));
-  if (name.size() <= domain.size()) return {};
-  const size_t dot = name.size() - domain.size() - 1;
-  const bool inside =
-      name[dot] == '.' && absl::EndsWithIgnoreCase(name, {domain.data(), domain.size()});
-  return inside ? name.substr(0, dot) : std::string();
+  std::string_view longest;
+  while (!domains.empty()) {
+    const std::string_view domain = TakeUntil(',', domains);
+    if (!absl::EndsWithIgnoreCase(name, {domain.data(), domain.size()})) continue;
+    if (name.size() == domain.size()) return {};
+    if (name[name.size() - domain.size() - 1] == '.' && domain.size() > longest.size())
+      longest = domain;
+  }
+  return longest.empty() ? std::string() : name.substr(0, name.size() - longest.size() - 1);
 }
 
 // `path` has no leading '/'.
