@@ -1,0 +1,18 @@
+// Chooses, adds up and orders rows, for the command, the console and the metrics.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "src/base/status.h"
+#include "src/operations/usage/calls.h"
+
+namespace cairn::usage {
+
+// InvalidArgument says what to write.
+Status CheckQuery(const UsageQuery& query);
+// The largest come first, unless the query asks for the fullest.
+UsageList Choose(const std::vector<UsageRow>& rows, const UsageQuery& query);
+std::string ToJson(const UsageList& list);
+
+}  // namespace cairn::usage
