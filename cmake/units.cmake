@@ -49,8 +49,8 @@ if(CAIRN_TESTS)
   cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 endif()
 
-cairn_cold(backup backup_service console declare setup standby unit_accounts unit_imports unit_members unit_offline
-  unit_pki unit_status)
+cairn_cold(activity backup backup_service console declare setup standby unit_accounts unit_imports unit_members
+  unit_offline unit_pki unit_status usage)
 cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_config unit_etcd_commands
   unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard
   unit_zookeeper_tools raft_proto)

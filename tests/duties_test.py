@@ -35,6 +35,7 @@ NO_PROMISE = {
     "src/operations/backups/wiring/service.cc refill_": "the problem objects_unreadable lasts",
     "src/operations/sites/fence_keeper.h job_": WAITED_FOR,
     "src/operations/stores/balancer.h job_": ONLY_SPEED,
+    "src/operations/usage/survey.h job_": WAITED_FOR,
     "src/services/mount/cleaner/cleaner.h announce_": WAITED_FOR,
     "src/services/mount/cleaner/collector.h open_ fill_ upgrade_": WAITED_FOR,
     "src/services/mount/cleaner/collector.h orphans_ remains_ dead_ floor_ sweep_ clones_ prune_": ONLY_ROOM,

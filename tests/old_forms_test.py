@@ -39,6 +39,7 @@ RULES = [
     Rule(r"\bSetFrameHandler\(", "a new call between members is a transport::Endpoint; name its owner here",
          "host.SetFrameHandler(1, 2, handler);", {
              "src/cluster/member/": "hands out the frames; its own notices and the clock's are released formats",
+             "src/operations/activity/exchange.cc": "owns Endpoints",
              "src/operations/backups/wiring/backup_service.cc": "owns an Endpoint",
              "src/operations/status/raft_view.cc": "a released format, with question and answer in one kind",
              "src/operations/backups/wiring/": "owns Endpoints",

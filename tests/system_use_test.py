@@ -14,7 +14,7 @@ from sources import check_all, includes_of, is_test
 ENV_IMPLEMENTATIONS = ("src/env/posix/", "src/env/sim/")
 IMPLEMENTATION_USERS = ("src/program/cli/", "src/operations/backups/commands/", "src/operations/common/cluster_client.",
                         "src/operations/offline/commands.", "src/operations/offline/new_member.",
-                        "src/operations/status/inquiry.", "src/operations/users/",
+                        "src/operations/status/inquiry.", "src/operations/users/", "src/operations/activity/commands.",
                         "src/program/data_node/", "src/library/", "src/services/frontend/client/",
                         "src/convert/", "src/operations/imports/etcd/", "src/operations/stores/",
                         "src/services/jobs/local/", "src/operations/setup/installation.",

@@ -5,6 +5,7 @@
 
 #include "src/cluster/apply/site.h"
 #include "src/cluster/placement/map_commands.h"
+#include "src/store/auth/limit_records.h"
 #include "src/store/auth/own_password.h"
 #include "src/store/auth/signed_on.h"
 
@@ -62,7 +63,7 @@ bool FenceRefuses(const alarm::Alarms& alarms, command::Kind kind, std::string_v
       return AddsOrRemovesStore(alarms, body);
     default:
       return (kind >= Kind::kAuthEnable && kind <= Kind::kRoleRevokePermission) ||
-             kind == auth::kOwnPassword || kind == auth::kSignOn;
+             kind == auth::kOwnPassword || kind == auth::kSignOn || kind == auth::kSetLimit;
   }
 }
 

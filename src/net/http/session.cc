@@ -37,16 +37,26 @@ class SlotPool {
   std::vector<SessionSlot*> free_;
 };
 
-// The session of a call whose handler ends it now, or null. Without an `error`, it has succeeded.
-Session* SessionAtEnd(CallRef ref, const Status* error = nullptr) {
+void TellSent(Session& session, CallRef ref, size_t bytes) {
+  Session::Notes* const notes = session.NotesOf(ref);
+  if (notes != nullptr && (*notes)[CallNote::kOfMeter]) (*notes)[CallNote::kOfMeter]->OnSent(bytes);
+}
+
+// The session of a call whose handler ends it now, or null. Without an `error`, it has succeeded, and
+// its answer has `bytes`.
+Session* SessionAtEnd(CallRef ref, const Status* error, size_t bytes = 0) {
   Session* const session = ref.session();
-  if (session != nullptr && session->NoteOf(ref) != nullptr)
-    session->TakeNote(ref)->OnEnded(error != nullptr ? *error : OkStatus());
+  Session::Notes* const notes = session != nullptr ? session->NotesOf(ref) : nullptr;
+  if (notes == nullptr) return session;
+  if (bytes > 0) TellSent(*session, ref, bytes);
+  for (const std::unique_ptr<CallNote>& note : std::exchange(*notes, {})) {
+    if (note) note->OnEnded(error != nullptr ? *error : OkStatus());
+  }
   return session;
 }
 
 void ReplyOrRefuse(CallRef ref, std::string&& message, bool wrote) {
-  Session* const session = SessionAtEnd(ref);
+  Session* const session = SessionAtEnd(ref, nullptr, message.size());
   if (session == nullptr) return;
   if (session->Refuses(message.size())) return session->Finish(ref, NoRoomForAnswer(wrote));
   session->Reply(ref, std::move(message));
@@ -126,7 +136,7 @@ void UnaryCall::Attach(std::unique_ptr<AnswerMaker> maker) {
   if (Session* s = ref_.session()) s->Attach(ref_, std::move(maker));
 }
 void UnaryCall::Begin(uint64_t size, bool wrote) {
-  if (Session* s = SessionAtEnd(ref_)) s->Begin(ref_, size, wrote);
+  if (Session* s = SessionAtEnd(ref_, nullptr, size)) s->Begin(ref_, size, wrote);
 }
 size_t UnaryCall::Send(std::string piece) {
   Session* s = ref_.session();
@@ -139,6 +149,7 @@ size_t StreamCall::Send(std::string message) {
   Session* s = ref_.session();
   if (s == nullptr) return 0;
   if (Floods(*s, ref_, message.size())) s->Fail(ref_, NoRoomForAnswer(/*wrote=*/false));
+  TellSent(*s, ref_, message.size());
   return s->Send(ref_, std::move(message));
 }
 bool StreamCall::TrySend(std::span<const std::string_view> pieces) {
@@ -147,6 +158,7 @@ bool StreamCall::TrySend(std::span<const std::string_view> pieces) {
   size_t size = 0;
   for (const std::string_view piece : pieces) size += piece.size();
   if (!s->HasRoom(ref_, size)) return false;
+  TellSent(*s, ref_, size);
   s->SendJoined(ref_, pieces, size);
   return true;
 }

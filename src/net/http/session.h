@@ -2,6 +2,7 @@
 // calls. A CallRef finds its session through a slot, or learns there that the session is gone.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <memory>
 #include <span>
@@ -45,7 +46,11 @@ class SessionSlotHolder {
 // destroyed without that, at the latest with its session.
 class CallNote {
  public:
+  enum Owner : uint8_t { kOfAudit, kOfMeter };
+
   virtual ~CallNote() = default;
+  // The handler sends a message, or begins one.
+  virtual void OnSent(size_t /*bytes*/) {}
   virtual void OnEnded(const Status& status) = 0;
 };
 
@@ -126,6 +131,8 @@ class Session : public Room::Client {
   virtual void HttpEnd(CallRef ref) = 0;
   virtual void HttpBreak(CallRef ref) = 0;
   virtual void HttpConsume(CallRef, size_t /*bytes*/) {}
+  // The call's request is kept within another limit, so its room in Admission is free for others.
+  virtual void LeaveAdmission(CallRef) {}
   // The call's deadline has passed.
   virtual void Expire(CallRef) {}
 
@@ -150,18 +157,20 @@ class Session : public Room::Client {
     HttpBreak(ref);
   }
 
-  // ---- For the observer of a site. A call has at most one note.
+  // ---- For the observer and the gate of a site. A call has at most one note of each.
 
-  void SetNote(CallRef ref, std::unique_ptr<CallNote> note) {
+  using Notes = std::array<std::unique_ptr<CallNote>, 2>;  // by CallNote::Owner
+  void SetNote(CallRef ref, std::unique_ptr<CallNote> note, CallNote::Owner owner) {
     if (notes_.size() <= ref.index()) notes_.resize(ref.index() + 1);
-    notes_[ref.index()] = {ref.stream(), std::move(note)};
+    auto& [stream, notes] = notes_[ref.index()];
+    if (std::exchange(stream, ref.stream()) != ref.stream()) notes = {};
+    notes[owner] = std::move(note);
   }
-  CallNote* NoteOf(CallRef ref) const {
+  // Null if the call never had one.
+  Notes* NotesOf(CallRef ref) {
     const bool has = ref.index() < notes_.size() && notes_[ref.index()].first == ref.stream();
-    return has ? notes_[ref.index()].second.get() : nullptr;
+    return has ? &notes_[ref.index()].second : nullptr;
   }
-  // The call must have one.
-  std::unique_ptr<CallNote> TakeNote(CallRef ref) { return std::move(notes_[ref.index()].second); }
 
  protected:
   CallRef RefOf(uint64_t call) const {
@@ -179,7 +188,7 @@ class Session : public Room::Client {
   void EndStalledLater(uint64_t call, env::Duration time) final;
 
   const env::Lane lane_;
-  std::vector<std::pair<int32_t, std::unique_ptr<CallNote>>> notes_;  // by index, with the stream
+  std::vector<std::pair<int32_t, Notes>> notes_;  // by index, with the stream
 };
 
 inline Session* CallRef::session() const {

@@ -232,7 +232,7 @@ void Site::HandleUnary(std::string path, UnaryHandler handler) {
       path, [this, handle = std::move(handler)](const CallInfo& info, std::string_view message,
                                                 UnaryCall call) mutable {
         if (observer_) observer_(info, message, call.ref());
-        handle(info, message, call);
+        gate_.unary ? gate_.unary(info, message, call, handle) : handle(info, message, call);
       });
   Number(path, /*stream=*/false);
 }
@@ -241,7 +241,7 @@ void Site::HandleStream(std::string path, StreamFactory factory) {
   router_.AddStream(
       path, [this, open = std::move(factory)](const CallInfo& info, StreamCall call) mutable {
         if (observer_) observer_(info, {}, call.ref());
-        return open(info, call);
+        return gate_.stream ? gate_.stream(info, call, open) : open(info, call);
       });
   Number(path, /*stream=*/true);
 }

@@ -123,6 +123,15 @@ class Site final : public Routes {
   using Observer = absl::AnyInvocable<void(const CallInfo&, std::string_view message, CallRef)>;
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
+  // It comes after the observer, and passes each call to its handler, at once or later. The handler
+  // lives as long as the site.
+  struct Gate {
+    absl::AnyInvocable<void(const CallInfo&, std::string_view, UnaryCall, UnaryHandler&)> unary;
+    absl::AnyInvocable<std::unique_ptr<StreamHandler>(const CallInfo&, StreamCall, StreamFactory&)>
+        stream;
+  };
+  void SetGate(Gate gate) { gate_ = std::move(gate); }
+
   // Like StartLocal, for a client's call that was forwarded. It counts among this site's open
   // calls. Those of StartLocal do not, because they belong to this site's own handlers.
   Result<std::unique_ptr<LocalCall>> Take(const CallInfo& info, FollowingReceiver* receiver);
@@ -163,6 +172,7 @@ class Site final : public Routes {
   std::vector<Method*> methods_;  // by number; null: only other sites have it
   Gatekeeper gatekeeper_;
   Observer observer_;
+  Gate gate_;
   // Sessions do not tell when a call ends. Such calls are weeded out when the list has doubled.
   std::vector<CallRef> calls_;
   size_t weed_at_ = 0;

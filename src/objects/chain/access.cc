@@ -64,6 +64,7 @@ constexpr std::array kAccessRows = std::to_array<AccessRow>({
     {Deed::kInspection,   4, "DataNodes",      {kYes,  kNo, kYes}},
     {Deed::kInspection,   7, "Keys",           { kNo,  kNo,  kNo}},
     {Deed::kInspection,   8, "Liveness",       { kNo,  kNo, kYes}},
+    {Deed::kInspection,   9, "Traffic",        { kNo,  kNo, kYes}},
     {Deed::kPermit,       0, "Append",         {kYes,  kNo, kYes}},
     {Deed::kPermit,       1, "Copy",           {kYes,  kNo, kYes}},
     {Deed::kPermit,       2, "Input",          {kYes,  kNo, kYes}},

@@ -23,6 +23,7 @@ enum class Inspection : uint8_t {
   kDataNodes = 4,  // the same for the other nodes
   kKeys = 7,       // no extent; the pb::WrappedKeys
   kLiveness = 8,   // see liveness.h
+  kTraffic = 9,    // not about the ledger: see AnswerTraffic in remote/store_calls.h
 };
 
 std::string EncodeInspection(Inspection kind, std::span<const ExtentId> extents = {});

@@ -65,7 +65,8 @@ Status DataLoops::BuildLoop(size_t number) {
   client.sweeps = number == 0;
   loop.client = Client::Create(env.executor, store_loop_, client);
   if (node != nullptr)
-    loop.authority = ServeStore(port, *node, *loop.client, options_.session.never_alone);
+    loop.authority = ServeStore(port, *node, *loop.client, options_.session.never_alone,
+                                options_.answer_traffic);
   if (options_.writes || !options_.session.master_key_file.empty()) {
     SessionOptions session = options_.session;
     session.node = options_.name;

@@ -22,6 +22,7 @@
 #include "src/objects/chain/port.h"
 #include "src/objects/client/writer.h"
 #include "src/objects/manager/manager.h"
+#include "src/objects/remote/store_calls.h"
 
 namespace cairn::member {
 class HostView;
@@ -61,6 +62,7 @@ struct NodeOptions {
   ManagerOptions manager{};
   // Makes the loops for the bytes of backups, and outlives the node. Null: it serves no backups.
   env::Loops* backup_loops = nullptr;
+  AnswerTraffic answer_traffic{};  // all data loops call it
 };
 
 class Node {

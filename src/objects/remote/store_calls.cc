@@ -64,8 +64,13 @@ Status TokenWasRevoked() {
 // Judges each call by the table in access.cc, and passes it on to the store.
 class StoreServer final : public Authority {
  public:
-  StoreServer(Port& port, DataNode& node, Client& client, bool never_alone)
-      : Authority(port.executor), port_(port), client_(client), never_alone_(never_alone) {
+  StoreServer(Port& port, DataNode& node, Client& client, bool never_alone,
+              AnswerTraffic answer_traffic)
+      : Authority(port.executor),
+        port_(port),
+        client_(client),
+        never_alone_(never_alone),
+        answer_traffic_(std::move(answer_traffic)) {
     port_.authority = this;
     const auto serve = [this, &node](FrameType type, Handler handler) {
       node.Serve(type, [this, handler](const Peer& peer, std::string_view fields, Respond respond) {
@@ -289,6 +294,8 @@ class StoreServer final : public Authority {
         co_return Status(StatusCode::kUnavailable, Deny(peer, deed).message());
       if (!own.ok()) co_return own;
     }
+    if (answer_traffic_ && fields.starts_with(static_cast<char>(Inspection::kTraffic)))
+      co_return answer_traffic_(std::string_view(fields).substr(1), port_.executor);
     co_return co_await Pass(&Client::Inspect, fields);
   }
 
@@ -328,6 +335,7 @@ class StoreServer final : public Authority {
   Port& port_;
   Client& client_;
   const bool never_alone_;
+  const AnswerTraffic answer_traffic_;
   env::RoutineSet<uint64_t> calls_;
   uint64_t last_call_ = 0;
   Lifetime lifetime_;
@@ -335,9 +343,9 @@ class StoreServer final : public Authority {
 
 }  // namespace
 
-std::unique_ptr<Authority> ServeStore(Port& port, DataNode& node, Client& client,
-                                      bool never_alone) {
-  return std::make_unique<StoreServer>(port, node, client, never_alone);
+std::unique_ptr<Authority> ServeStore(Port& port, DataNode& node, Client& client, bool never_alone,
+                                      AnswerTraffic answer_traffic) {
+  return std::make_unique<StoreServer>(port, node, client, never_alone, std::move(answer_traffic));
 }
 
 std::string EncodeOutcome(const Result<std::string>& outcome) {

@@ -71,7 +71,8 @@ Status ClientPort::Open(member::HostView& host, const frontend::Budget& budget,
                                           .json_gateway = config_.etcd.json_gateway,
                                           .client_urls = client_urls,
                                           .backup_sent = hooks.backup_sent,
-                                          .more_metrics = hooks.more_metrics});
+                                          .more_metrics = hooks.more_metrics,
+                                          .meter = hooks.meter});
   if (!made.ok()) return made.status();
   front_end_ = *std::move(made);
   return Listen();

@@ -24,6 +24,7 @@ class ClientPort {
     std::function<std::vector<std::string>(NodeId member, GroupId store)> client_urls;
     std::function<void(GroupId)> backup_sent;
     router::MoreMetrics more_metrics;
+    traffic::Meter* meter = nullptr;
   };
 
   // `env` is the main loop's. `config` outlives it.

@@ -11,6 +11,7 @@
 #include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/store_calls.h"
+#include "src/services/frontend/traffic/calls.h"
 #include "src/services/mount/wiring/calls.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
@@ -53,6 +54,10 @@ Link LinkOf(const AuthCall& call) {
 Link LinkOf(CloseCluster) {
   return LinkOf(frontend::kSetClosedCall, std::string(auth::kClosedMessage),
                 [](const auto&) { return OkStatus(); });
+}
+
+Link LinkOf(const auth::LimitChange& change) {
+  return LinkOf(traffic::kSetLimitCall, change, [](const auto&) { return OkStatus(); });
 }
 
 Link LinkOf(const ChangeSettings& change) {

@@ -14,6 +14,7 @@
 #include "src/objects/catalog/policy.h"
 #include "src/operations/declare/key_index.h"
 #include "src/operations/declare/yaml_reader.h"
+#include "src/operations/users/limits.h"
 #include "src/operations/users/right.h"
 #include "src/services/frontend/config/plain_text.h"
 #include "src/services/frontend/config/values.h"
@@ -185,11 +186,27 @@ class FileReader : private YamlReader {
   }
 
   void ReadUser(const Item& item) {
-    const Fields fields = FieldsOf(item, "password-file password-env roles permissions");
+    const Fields fields = FieldsOf(item, "password-file password-env roles permissions limit");
     User& user = Add(item, users_);
     ReadPermissions(item, fields, &user);
     user.password = Password(item, fields, "password");
     for (const Item& role : List(fields["roles"])) user.roles.push_back(Text(role));
+    if (const Item* limit = fields["limit"]) ReadLimit(*limit, &user);
+  }
+
+  void ReadLimit(const Item& item, User* user) {
+    if (item.value.IsScalar()) {
+      if (Text(item) != "none")
+        Refuse(item, "write `limit: {requests: 200, bytes: 20MB}`, or none");
+      user->limit = {user->name, 0, 0};
+      return;
+    }
+    const Fields fields = FieldsOf(item, "requests bytes");
+    const auto text = [this](const Item* part) { return part != nullptr ? Text(*part) : ""; };
+    const auto limit =
+        users::ParseLimit(user->name, text(fields["requests"]), text(fields["bytes"]));
+    if (!limit.ok()) return Check(item, limit.status());
+    user->limit = *limit;
   }
 
   void ReadStore(const Item& item, Store::Kind kind) {

@@ -14,6 +14,7 @@
 #include "proto/cairn/objects.pb.h"
 #include "src/base/status.h"
 #include "src/store/auth/directory.h"
+#include "src/store/auth/limit.h"
 
 namespace cairn::declare {
 
@@ -56,6 +57,7 @@ struct Role : Named {
 struct User : Role {
   std::optional<std::string> password;
   std::vector<std::string> roles;
+  std::optional<auth::LimitChange> limit = {};
 };
 
 // Also a volume or a file system. They share their names.

@@ -13,6 +13,7 @@
 #include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/store_calls.h"
+#include "src/services/frontend/traffic/calls.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/wiring/webhook_command.h"
 #include "src/store/auth/rights.h"
@@ -102,6 +103,11 @@ Status ReadUsers(const Declaration& all, BlockingClient& cluster, UserFacts* fac
   if (Status s = calls.Begin(); !s.ok()) return s;
   for (const std::string& name : calls.users()) facts->roles_of_user.try_emplace(name);
   for (const std::string& name : calls.roles()) facts->permissions_of_role.try_emplace(name);
+  if (std::ranges::any_of(all.users, [](const User& user) { return user.limit.has_value(); })) {
+    const Result<auth::Limits> limits = cluster.Ask(traffic::kLimitsCall);
+    if (!limits.ok()) return limits.status();
+    facts->limits = *limits;
+  }
   return ReadDeclaredUsers(all, cluster, facts);
 }
 

@@ -23,6 +23,7 @@ struct UserFacts {
   std::map<std::string, std::vector<auth::Permission>> permissions_of_role;
   std::set<std::string> same_password;  // users who can log in with the declared one
   std::set<std::string> passwordless;   // read only if a password must be set
+  auth::Limits limits = {};             // read only if one is declared
 };
 
 // The member knows the rules of settings, so it is asked what would change.

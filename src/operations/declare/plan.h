@@ -34,7 +34,7 @@ struct AwaitStores {
   std::vector<Store> stores;
 };
 using Action = std::variant<AuthCall, CloseCluster, ChangeSettings, ChangeStore, AwaitStores,
-                            catalogpb::Write>;
+                            catalogpb::Write, auth::LimitChange>;
 
 // The earlier steps that a step must wait for.
 enum class After : uint8_t {

@@ -4,6 +4,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/operations/declare/plan.h"
+#include "src/operations/users/limits.h"
 #include "src/operations/users/right.h"
 #include "src/operations/users/user_calls.h"
 #include "src/store/auth/rights.h"
@@ -113,6 +114,15 @@ class UsersPlanner {
     return OkStatus();
   }
 
+  void PlanLimit(const User& user, const auth::LimitChange& change) {
+    const auto found = facts_.limits.find(user.name);
+    const auth::Limit before = found != facts_.limits.end() ? found->second : auth::Limit();
+    const auth::Limit after = change.AppliedTo(before);
+    if (after != before)
+      plan_.Add(user, "set the limit of " + user.name + " to " + users::DescribeLimit(after),
+                change);
+  }
+
   Status PlanUser(const User& user) {
     std::set<std::string_view> roles;
     if (const auto found = facts_.roles_of_user.find(user.name);
@@ -127,6 +137,7 @@ class UsersPlanner {
                 AuthCall{"UserAdd",
                          {user.name, user.password.value_or(""), options.SerializeAsString()}});
     }
+    if (user.limit) PlanLimit(user, *user.limit);
     for (const std::string& role : user.roles) {
       if (!roles.insert(role).second) continue;
       if (role != auth::kRoot && !facts_.permissions_of_role.contains(role) &&

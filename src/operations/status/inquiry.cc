@@ -53,7 +53,8 @@ std::vector<Inquiry::Answer> AskAll(env::posix::Loop& loop, std::list<AskedEndpo
   return answers;
 }
 
-// Writes over the previous screen, which does not flicker. The top matters most, so it never scrolls.
+}  // namespace
+
 std::string Redrawn(const std::string& screen, size_t rows) {
   std::vector<std::string_view> lines = Split(screen, '\n');
   lines.pop_back();
@@ -65,8 +66,6 @@ std::string Redrawn(const std::string& screen, size_t rows) {
   for (const std::string_view line : lines) out.append("\x1b[2K").append(line) += '\n';
   return out + "\x1b[J";
 }
-
-}  // namespace
 
 Result<int> Inquire(const frontend::Invocation& call, const Inquiry& inquiry) {
   auto options = client::ReadOptions(call);

@@ -30,6 +30,9 @@ struct Inquiry {
 // For a verb with client::ConnectionFlags and --watch.
 Result<int> Inquire(const frontend::Invocation& call, const Inquiry& inquiry);
 
+// Writes over the previous screen, which does not flicker. The top matters most, so it never scrolls.
+std::string Redrawn(const std::string& screen, size_t rows);
+
 // If this fails, the answer has the reason.
 template <class Message>
 bool ParseAnswer(Inquiry::Answer& answer, Message* message) {

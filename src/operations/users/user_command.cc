@@ -7,6 +7,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/env/posix/terminal.h"
 #include "src/operations/users/closing.h"
+#include "src/operations/users/limits.h"
 #include "src/operations/users/right.h"
 #include "src/operations/users/user_calls.h"
 #include "src/services/frontend/client/options.h"
@@ -267,8 +268,8 @@ store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volu
 zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store.
 
 The permissions apply once `close` or `etcdctl auth enable` has closed the cluster. With
-authentication on, this command needs the role root, except for `status` and `passwd` of yourself.
-See docs/operating/users.md.)",
+authentication on, this command needs the role root, except to see yourself and your limit, and to
+change your own password. See docs/operating/users.md.)",
       {{"create|add", "NAME", "add a user", WithUsers<Add>},
        {"ls", "", "list users and roles with their permissions", WithUsers<List>},
        {"status", "[WHO...]", "show yourself, or the named users and roles",
@@ -280,6 +281,7 @@ See docs/operating/users.md.)",
        {"leave", "NAME ROLE", "take a role from a user", WithUsers<ChangeRole>},
        {"passwd", "[NAME]", "change your password, or set that of another user",
         WithUsersOrSelf<SetPassword, ChangeOwnPassword>},
+       {"limit", "[NAME]", "limit a user's load in all services, or show the limits", RunLimit},
        {"rm", "WHO", "remove a role, or a user; its access keys stop working", WithUsers<Remove>},
        {"close", "", "show what is open, then refuse unauthenticated clients",
         WithUsers<CloseCluster>},
@@ -291,11 +293,14 @@ See docs/operating/users.md.)",
         {{"old-password-file", "FILE", "your old password, if you log in with a certificate"}}},
        {"create close",
         {{"no-password", "", "the user authenticates only with a certificate or an access key"}}},
-       {"ls status", {client::kJsonFlag}},
+       {"limit",
+        {{"requests", "N", "requests a second in the whole cluster, or none"},
+         {"bytes", "SIZE", "bytes a second in both directions together, such as 20MB, or none"}}},
+       {"ls status limit", {client::kJsonFlag}},
        {"rm close open", {{"yes", "", "do not ask; scripts need this"}}},
        client::ConnectionFlags()},
       "cairn user create anna\ncairn user grant anna readwrite store:shop fs:home\n"
-      "cairn user close"};
+      "cairn user close\ncairn user limit anna --requests=200 --bytes=20MB"};
 }
 
 }  // namespace cairn::users

@@ -8,6 +8,7 @@
 #include "src/base/invalid.h"
 #include "src/config/setting_rules.h"
 #include "src/env/posix/limits.h"
+#include "src/operations/activity/service.h"
 #include "src/operations/backups/wiring/service.h"
 #include "src/operations/disks/service.h"
 #include "src/operations/imports/etcd/command.h"
@@ -18,6 +19,7 @@
 #include "src/operations/stores/store_command.h"
 #include "src/operations/stores/volume_command.h"
 #include "src/operations/trust/service.h"
+#include "src/operations/usage/service.h"
 #include "src/operations/users/account/service.h"
 #include "src/operations/users/signon/service.h"
 #include "src/operations/users/user_command.h"
@@ -91,6 +93,7 @@ std::span<const frontend::Service> AllServices() {
         mount::AsService(),
         volumes::AsService(),
         {.commands = {volumes::VolumeCommand()}},
+        usage::AsService(),
         jobs::AsService(),
         primary::AsService(),
         sharding::AsService(),
@@ -99,7 +102,8 @@ std::span<const frontend::Service> AllServices() {
         {.commands = setup::JoinCommands()},
         pki::AsService(),
         signon::AsService(),
-        account::AsService()};
+        account::AsService(),
+        activity::AsService()};
     for (const auto make : AddedServices()) all.push_back(make());
     return all;
   }();

@@ -13,6 +13,7 @@
 #include "src/env/timer.h"
 #include "src/net/tls/network.h"
 #include "src/objects/node/standalone_node.h"
+#include "src/program/data_node/traffic_reports.h"
 #include "src/services/console/page_files.h"
 #include "src/services/frontend/config/flag_reader.h"
 #include "src/services/objects/external_client.h"
@@ -110,10 +111,14 @@ class DataNodeProcess {
     // It does not know how long the members keep the trash.
     options.pin_after = env::seconds(5);
     options.own_paths = flags_.own_paths;
+    options.meter = &meter_;
     options.page_file = console::PageFile;
     options.hash_workers = config::HashWorkersOfLoop(cores_, writers.size());
     auto network = tls::Wrap(writers.front().env, flags_.s3.tls);
     if (!network.ok()) return network.status();
+    writers.front().env.executor.Post([this, writer = writers.front()] {
+      reports_.emplace(ReportTraffic(writer.env.executor, writer.client, meter_)).Start();
+    });
     gateways_ = std::make_unique<s3::Gateways>(real_.loop(), writers);
     const Status opened = gateways_->Open(
         flags_.s3.listen, [&network](const env::Env&) { return std::move(network); }, options,
@@ -157,11 +162,13 @@ class DataNodeProcess {
   Status failure_;
   bool ready_ = false, stopping_ = false;
   // Each uses only those above it.
+  traffic::Meter meter_;
   env::posix::RealEnv real_;
   env::posix::RealLoops loops_{real_};
   objects::ExternalClient external_client_;
   std::unique_ptr<objects::StandaloneNode> node_;
   std::unique_ptr<s3::Gateways> gateways_;
+  std::optional<env::Routine<>> reports_;  // on the first data loop
   env::Timer watch_{real_.loop()};
 };
 

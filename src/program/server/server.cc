@@ -34,6 +34,7 @@
 #include "src/operations/status/host_monitor.h"
 #include "src/operations/status/status_service.h"
 #include "src/operations/stores/stores_service.h"
+#include "src/operations/usage/service.h"
 #include "src/operations/users/strangers_service.h"
 #include "src/program/server/budgets.h"
 #include "src/program/server/hand_over.h"
@@ -41,6 +42,7 @@
 #include "src/services/etcd/api/version.h"
 #include "src/services/etcd/wiring/service.h"
 #include "src/services/frontend/service.h"
+#include "src/services/frontend/traffic/meter.h"
 
 namespace cairn::server {
 namespace {
@@ -197,6 +199,7 @@ class ServerImpl final : public Server {
   http::LoopServer* loop_server_ = nullptr;  // of the client port, if it has connection loops
   config::Config config_;
   MemoryPool memory_{MemoryOf(config_).clients};  // outlives the services and their loops
+  traffic::Meter meter_;                          // likewise
   logging::LogNames& names_;
   status::HostMonitor& host_monitor_;
   env::Task free_ports_;
@@ -323,7 +326,8 @@ Status ServerImpl::OpenClientPort() {
        [this](GroupId store) { status_->OnStoreBackupSent(store); },
        [this](std::function<void(const frontend::MetricsText&)> done) {
          status_->GatherMetrics(std::move(done));
-       }});
+       },
+       &meter_});
 }
 
 frontend::Process ServerImpl::ProcessFor(member::HostView& view, const frontend::Budget& budget,
@@ -340,6 +344,7 @@ frontend::Process ServerImpl::ProcessFor(member::HostView& view, const frontend:
           .budget = budget,
           .http = http,
           .calls = running_->CallsOn(view),
+          .meter = meter_,
           .backup_sent = [this](GroupId store) { status_->OnStoreBackupSent(store); },
           .login_for = std::bind_front(&router::EtcdFrontEnd::LoginFor, &front_end),
           .removed = [this] { env_.executor.Post([this] { OnRemoved(); }); },
@@ -368,6 +373,9 @@ Status ServerImpl::StartServices() {
   Keep(host, standby::ServeSite({ProcessFor(host, {}, {}), host, *config_.settings, restart}));
   frontend::CallTable& calls = running_->CallsOn(host);
   Keep(host, users::ServeStrangers(host, front_end, calls));
+  Keep(host,
+       usage::ServeUsage(ProcessFor(host, {}, {}), [this] { return status_->CurrentReport(); }));
+  // It tells the services above of the settings at once.
   Keep(host, settings::ServeSettings(
                  {host, front_end, calls, *config_.settings,
                   std::bind_front(&operations::RunningServices::OnSettings, &*running_),

@@ -5,7 +5,9 @@ cairn_library(frontend
 
 # etcd's codes and texts, which the client port has for all services. The client needs them too.
 cairn_library(etcd_errors SOURCES etcd/errors.cc DEPS cairn_http cairn_base)
-cairn_library(call_audit SOURCES call_audit.cc DEPS cairn_etcd_errors cairn_frontend cairn_http cairn_proto)
+add_subdirectory(traffic)
+cairn_library(call_audit SOURCES call_audit.cc call_meter.cc
+  DEPS cairn_etcd_errors cairn_frontend cairn_http cairn_proto cairn_traffic)
 
 # The interface of a service.
 add_subdirectory(config)

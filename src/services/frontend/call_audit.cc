@@ -149,9 +149,10 @@ void AddKeysOfTxn(std::string_view txn, int depth, size_t most,
   }
 }
 
-// Returns the first key of a call for data. If access is logged, `more` gets the others.
+// Returns the first key of a call for data. If access is logged, `more` gets the others, unless it
+// is null.
 std::string_view KeyOfCall(std::string_view call, std::string_view message, std::string* more) {
-  const bool all = audit::Wants(audit::Kind::kAccess);
+  const bool all = more != nullptr && audit::Wants(audit::Kind::kAccess);
   if (call == "Election/Proclaim" || call == "Election/Resign") message = BytesIn(message, 1);
   if (call != "KV/Txn") {
     const std::string_view end = all && call.ends_with("Range") ? BytesIn(message, 2) : "";
@@ -160,7 +161,7 @@ std::string_view KeyOfCall(std::string_view call, std::string_view message, std:
   }
   std::vector<std::string_view> keys;
   AddKeysOfTxn(message, 0, all ? 4 * kMostListed : 1, &keys);
-  if (keys.size() < 2) return keys.empty() ? "" : keys.front();
+  if (!all || keys.size() < 2) return keys.empty() ? "" : keys.front();
   std::vector<std::string_view> noted = keys;
   for (std::string_view& key : noted) key = key.substr(0, kMostNotedBytes);
   *more = JsonObject().Texts("keys", noted).End();
@@ -189,8 +190,9 @@ class AuditNote final : public http::CallNote {
     Tell({}, {}, {StatusCode::kCancelled, "the outcome is unknown: the call got no answer here"});
   }
   static AuditNote* Of(http::CallRef call) {
-    const http::Session* const session = call.session();
-    return session != nullptr ? static_cast<AuditNote*>(session->NoteOf(call)) : nullptr;
+    http::Session* const session = call.session();
+    const auto* const notes = session != nullptr ? session->NotesOf(call) : nullptr;
+    return notes != nullptr ? static_cast<AuditNote*>((*notes)[kOfAudit].get()) : nullptr;
   }
 
   void OnEnded(const Status& status) override {
@@ -300,7 +302,8 @@ void ObserveCall(const std::shared_ptr<const AuditedStore>& store, const http::C
   if (!(lasts || audit::Wants(audit::Kind::kRefusal)) || ref.session() == nullptr) return;
   if (!data) {
     if (call.starts_with("Health/") || call == "Root/Identify") return;
-    return ref.session()->SetNote(ref, NoteOfOperator(store, info, call, message));
+    return ref.session()->SetNote(ref, NoteOfOperator(store, info, call, message),
+                                  AuditNote::kOfAudit);
   }
   // A stream may be refused much later, and a gateway cannot know that its store is open.
   const bool harmless = open && !message.empty() && store->part == AuditedStore::Part::kWhole;
@@ -310,10 +313,14 @@ void ObserveCall(const std::shared_ptr<const AuditedStore>& store, const http::C
   note->details.request = std::move(more);
   note->of_stranger = lasts;
   if (!info.resumed.empty()) note->who = store->identify(info);
-  ref.session()->SetNote(ref, std::move(note));
+  ref.session()->SetNote(ref, std::move(note), AuditNote::kOfAudit);
 }
 
 }  // namespace
+
+std::string_view FirstKeyOfCall(std::string_view call, std::string_view message) {
+  return KeyOfCall(call, message, nullptr);
+}
 
 void AuditCalls(http::Site& site, AuditedStore store) {
   site.SetObserver(

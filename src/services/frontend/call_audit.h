@@ -42,6 +42,9 @@ struct AuditedStore {
   const DeclaredCalls* declared = nullptr;  // only a gateway needs none
 };
 
+// For a call for data, such as KV/Put.
+std::string_view FirstKeyOfCall(std::string_view call, std::string_view message);
+
 // The functions are used until the observer of `site` is removed.
 void AuditCalls(http::Site& site, AuditedStore store);
 

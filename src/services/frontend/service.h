@@ -54,6 +54,9 @@ class Node;
 namespace cairn::router {
 class EtcdFrontEnd;
 }
+namespace cairn::traffic {
+class Meter;
+}
 
 namespace cairn::frontend {
 
@@ -102,6 +105,7 @@ struct Process {
   Budget budget;
   const http::Options& http;  // for a port with HTTP, as the flags and `budget` have it
   CallTable& calls;           // a service adds its own when it starts, and may make those of others
+  traffic::Meter& meter;      // tell it of clients' requests, through a traffic::Pass
   // Call this when a client has got a whole backup of a store.
   std::function<void(GroupId)> backup_sent;
   // Checks passwords by the users of a group, on its loop. The result must not outlive the group.

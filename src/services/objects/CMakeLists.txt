@@ -8,7 +8,7 @@ cairn_library(objects_config SOURCES flags.cc DEPS cairn_settings cairn_membersh
 cairn_library(objects_service
   SOURCES report.cc service.cc
   DEPS cairn_client cairn_frontend cairn_monitor cairn_objects_config cairn_objects_node cairn_objects_remote
-    cairn_service absl::time)
+    cairn_service cairn_traffic absl::time)
 
 cairn_test(objects_flags_test SOURCES flags_test.cc
   DEPS cairn_objects_service cairn_config cairn_env_sim)

@@ -17,6 +17,7 @@
 #include "src/objects/node/node.h"
 #include "src/objects/node/store_kind.h"
 #include "src/services/frontend/config/flag_reader.h"
+#include "src/services/frontend/traffic/meter.h"
 #include "src/services/objects/flags.h"
 #include "src/services/objects/report.h"
 
@@ -53,6 +54,9 @@ NodeOptions NodeOptionsOf(const ObjectsConfig& store, size_t cores, bool has_gat
   const tls::Limits limits = TlsLimitsOf(budget, node.loops);
   node.wrap = [settings = store.data_tls, limits](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
+  };
+  node.answer_traffic = [&meter = process.meter](std::string_view report, env::Executor& loop) {
+    return meter.AnswerGateway(report, loop.Now(), loop.UnixNanos());
   };
   node.backup_loops = &process.loops;
   node.session.master_key_file = store.master_key_file;

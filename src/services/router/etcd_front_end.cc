@@ -8,6 +8,7 @@
 
 #include "src/cluster/member/host_view.h"
 #include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/call_meter.h"
 #include "src/services/frontend/metrics_text.h"
 #include "src/services/frontend/quota.h"
 #include "src/services/router/user_copies.h"
@@ -105,7 +106,18 @@ std::string RealmOf(const member::StoreCopy& group) {
              : group.name() + "." + std::to_string(group.record().began_in().value);
 }
 
-void AuditCallsOf(etcd::StoreApi& api) {
+// A key that is only on the disk gets the benefit of the doubt.
+bool MayHaveLease(member::KeyStoreCopy& group, std::string_view key) {
+  if (group.lessor().key_count() == 0) return false;
+  mvcc::Store& store = group.store();
+  bool leased = false;
+  const auto found =
+      store.RangeNow({.keys = {key, {}}, .keys_only = true},
+                     [&leased](const mvcc::KeyValue& kv) { leased = kv.lease != 0; });
+  return leased || !found.ok() || !found->has_value();
+}
+
+void ObserveCallsOf(etcd::StoreApi& api, traffic::Meter* meter) {
   const etcd::Callers& callers = api.services().callers();
   const auto identify = [&](const http::CallInfo& info) -> frontend::AuditedStore::Who {
     const Result<etcd::CallerPtr> caller = callers.Of(info);
@@ -113,13 +125,16 @@ void AuditCallsOf(etcd::StoreApi& api) {
     return {*caller != nullptr ? (*caller)->name : "",
             callers.enabled() ? callers.MayAdminister(*caller).ok() : api.caught_up()};
   };
-  frontend::AuditCalls(api.site(),
-                       {.name = api.group().name(),
-                        .part = api.fronted() ? frontend::AuditedStore::Part::kRoot
-                                              : frontend::AuditedStore::Part::kWhole,
-                        .is_open = [&](const http::CallInfo&) { return !callers.enabled(); },
-                        .identify = identify,
-                        .declared = &api.services().methods().declared()});
+  const frontend::AuditedStore audited{
+      .name = api.group().name(),
+      .part = api.fronted() ? frontend::AuditedStore::Part::kRoot
+                            : frontend::AuditedStore::Part::kWhole,
+      .is_open = [&](const http::CallInfo&) { return !callers.enabled(); },
+      .identify = identify,
+      .declared = &api.services().methods().declared()};
+  frontend::AuditCalls(api.site(), audited);
+  frontend::MeterCalls(api.site(), api.group().env().executor, meter, audited,
+                       {std::bind_front(MayHaveLease, std::ref(api.group()))});
 }
 
 }  // namespace
@@ -290,7 +305,7 @@ void EtcdFrontEnd::OnOpened(member::StoreCopy& copy) {
   etcd::StoreApi& api =
       apis_.try_emplace(group.id(), group, LoginFor(group), SurroundingsOf(group)).first->second;
   SetQuota(api);
-  AuditCallsOf(api);
+  ObserveCallsOf(api, meter());
   if (api.fronted()) return fronted_.at(group.kind()).extend(api);
   for (const auto& extend : shared_->extensions) extend(api);
   if (group.id() != kFirstGroup) return;

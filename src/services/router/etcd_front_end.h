@@ -24,6 +24,9 @@
 #include "src/services/router/store_router.h"
 #include "src/store/mvcc/observer_list.h"
 
+namespace cairn::traffic {
+class Meter;
+}
 namespace cairn::users {
 class UserCopies;
 }
@@ -50,6 +53,7 @@ struct EtcdFrontEndOptions {
   // For the default store, on its loop. It must also call http::Sites::RefreshStats, and AddMetrics
   // on each loop. Null: the page has no figures of other stores and loops.
   MoreMetrics more_metrics = nullptr;
+  traffic::Meter* meter = nullptr;  // may be null; it outlives the server
 };
 
 class EtcdFrontEnd final : private member::GroupObserver {
@@ -66,6 +70,8 @@ class EtcdFrontEnd final : private member::GroupObserver {
 
   // Any loop may ask for the address.
   EtcdFrontEnd& On(env::Lane loop) const;
+
+  traffic::Meter* meter() const { return options_.meter; }
 
   // Null: the group has no API on this loop.
   etcd::StoreApi* Find(GroupId group);

@@ -354,6 +354,10 @@ void Http2Session::Expire(CallRef ref) {
   }
 }
 
+void Http2Session::LeaveAdmission(CallRef ref) {
+  if (Http2Stream* stream = streams_.FindUnanswered(ref)) stream->place.Leave();
+}
+
 void Http2Session::Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) {
   if (Http2Stream* stream = streams_.FindUnanswered(ref)) stream->maker = std::move(maker);
 }

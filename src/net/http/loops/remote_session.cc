@@ -343,6 +343,10 @@ size_t RemoteSession::UnsentBytes(CallRef ref) const {
   return call == nullptr ? 0 : call->unsent;
 }
 
+void RemoteSession::LeaveAdmission(CallRef ref) {
+  if (RemoteCall* const call = Find(ref)) call->place.Leave();
+}
+
 void RemoteSession::Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) {
   if (RemoteCall* const call = Find(ref)) call->maker = std::move(maker);
 }

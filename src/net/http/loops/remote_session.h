@@ -108,6 +108,7 @@ class RemoteSession final : public Session {
   size_t UnsentBytes(CallRef ref) const override;
   bool Cancelled(CallRef ref) const override { return Find(ref) == nullptr; }
   void Attach(CallRef ref, std::unique_ptr<AnswerMaker> maker) override;
+  void LeaveAdmission(CallRef ref) override;
   void Begin(CallRef ref, uint64_t size, bool wrote) override;
   size_t SendPiece(CallRef ref, std::string piece) override;
   void HttpReply(CallRef ref, int status, std::string_view type, std::string body) override;

@@ -149,7 +149,7 @@ export class Charts {
   #ranges = html("div", { id: "ranges", role: "group", "aria-label": "Time shown" }, Object.entries(RANGES)
     .map(([name, value]) => html("button", { type: "button", value, onclick: () => this.#draw(value) }, name)));
   #report;
-  #drawn; // `hour` at that time
+  #samples;
   #shown = [];
   #marked; // the sample under the cursor
 
@@ -169,21 +169,26 @@ export class Charts {
     }
   }
 
-  update(report) {
+  // `samples` must be a new array when it has changed.
+  update(report, samples = hour) {
     this.#report = report;
     for (const chart of this.#charts) show(chart.head, chart.kind.head?.(report));
-    if (this.#drawn !== hour) this.#draw();
+    if (this.#samples === samples) return;
+    this.#samples = samples;
+    this.#draw();
   }
 
   #draw(choice = chosenMinutes) {
-    [this.#drawn, chosenMinutes] = [hour, choice];
-    const to = Math.max(this.#report.time_ms, hour.at(-1)?.time_ms ?? 0);
+    chosenMinutes = choice;
+    const samples = this.#samples;
+    if (!samples) return;
+    const to = Math.max(this.#report.time_ms, samples.at(-1)?.time_ms ?? 0);
     // Until the reader chooses: the shortest range that holds everything.
-    const age = (to - (hour[0]?.time_ms ?? to)) / MINUTE_MS;
+    const age = (to - (samples[0]?.time_ms ?? to)) / MINUTE_MS;
     const minutes = choice ?? Object.values(RANGES).find((range) => range >= age) ?? 60;
     for (const each of this.#ranges.children) each.ariaPressed = Number(each.value) === minutes;
     const from = to - minutes * MINUTE_MS;
-    this.#shown = hour.filter((sample) => sample.time_ms >= from);
+    this.#shown = samples.filter((sample) => sample.time_ms >= from);
     for (const chart of this.#charts) chart.draw(this.#shown, this.#report, from, to);
     this.#mark(this.#shown.find((sample) => sample === this.#marked));
   }

@@ -1,6 +1,7 @@
 // Shows the page of the address, keeps it up to date, and says so when it is not.
 
 import * as accessKeys from "./access_keys.js";
+import * as activity from "./activity.js";
 import * as audit from "./audit.js";
 import * as backups from "./backups.js";
 import { fetchSamples } from "./charts.js";
@@ -19,7 +20,9 @@ import * as overview from "./overview.js";
 import { badge, consoleAt, keepFresh, link } from "./parts.js";
 import * as raft from "./raft.js";
 import * as signOn from "./sign_on.js";
+import * as trace from "./trace.js";
 import * as uploads from "./uploads.js";
+import * as usage from "./usage.js";
 import * as users from "./users.js";
 import * as volumes from "./volumes.js";
 
@@ -36,12 +39,15 @@ const MENU = [
   ["fs", "File systems", fileSystems, "M2 4h6l2 3h10v11H2z"],
   ["volumes", "Volumes", volumes, "M4 5c0-3 14-3 14 0S4 8 4 5v12c0 3 14 3 14 0V5M4 11c0 3 14 3 14 0"],
   ["jobs", "Jobs", jobs, "M6 3l12 8-12 8z"],
+  ["usage", "Usage", usage, "M11 3a8 8 0 1 0 8 8h-8zM14 2v6h6q-1-5-6-6"],
   "Access",
   ["users", "Users", users, "M8 4a3 3 0 1 0 .1 0M2 19c0-8 12-8 12 0M14 4c4 0 4 6 0 6M17 14q3 1 3 5"],
   ["access-keys", "Access keys", accessKeys, "M4 10h14v9H4zM7 10V7c0-5 8-5 8 0v3M11 14v1"],
   ["audit", "Audit log", audit, "M4 2h14v18H4zM8 7h6M8 11h6M8 15h3"],
   ["account", "Your account", users.account, "M11 3a4 4 0 1 0 .1 0M3 20c0-8 16-8 16 0"],
   "Cluster",
+  ["activity", "Activity", activity, "M2 11h4l3-7 4 14 3-7h4"],
+  ["trace", "Trace", trace, "M3 5h9M7 11h12M5 17h8"],
   ["members", "Members", members, "M3 3h16v6H3zM3 13h16v6H3zM6 6h1M6 16h1"],
   ["raft", "Raft", raft, "M3 5h16M3 11h16M3 17h9"],
   ["disks", "Disks", disks, "M2 12l3-8h12l3 8v6H2zh18M15 15h1"],

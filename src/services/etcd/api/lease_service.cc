@@ -15,6 +15,7 @@
 #include "src/services/etcd/api/calls/stream_caller.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/services/etcd/state/space_cost.h"
+#include "src/services/frontend/call_meter.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/etcd/metadata.h"
 #include "src/store/command/command.h"
@@ -114,6 +115,7 @@ class LeaseService::KeepAliveStream final : public http::StreamHandler {
     Ask(id);
   }
   void Ask(int64_t id) {
+    frontend::MeterKeepAlive(state_->call.ref(), id);
     // Use the current revision. If the lease ends while the answer is on its way, that happens at a
     // later revision.
     std::string header;

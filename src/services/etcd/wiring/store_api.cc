@@ -71,6 +71,7 @@ StoreApi::StoreApi(member::KeyStoreCopy& group, std::unique_ptr<auth::Login> log
 
 StoreApi::~StoreApi() {
   site_.SetObserver(nullptr);
+  site_.SetGate({});
   site_.Close(EtcdError(Reason::kStopped));
   group_.replica_observers().Remove(this);
   group_.store().observers().flush.Remove(this);

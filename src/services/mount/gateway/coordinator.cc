@@ -280,6 +280,8 @@ void Coordinator::Admit(LinkId id, const Result<std::string>& reply) {
                                  .snapshot = record.snapshot},
                    Tenant{visitor.group, head.floor}, executor_.lane());
   parts_.port.Call(&PortSide::SetInlining, id, served.inlining);
+  if (options_.meter != nullptr)
+    parts_.port.Call(&PortSide::Identify, id, visitor.caller.name, visitor.hello.name);
   served.links[session] = id;
   Audit(id, "Mount");
   if (visitor.caller.name.empty())
@@ -312,7 +314,10 @@ void Coordinator::Serve(LinkId link, wire::Frame request, bool stuck) {
   const auto* const list = std::get_if<wire::List>(&request);
   if (list != nullptr && audit::Wants(audit::Kind::kAccess))
     Audit(link, "List", std::to_string(list->directory.value));
-  if (SessionLink* found = FindLink(link)) found->Serve(request, stuck);
+  if (SessionLink* found = FindLink(link)) {
+    found->Serve(request, stuck);
+    found->TellUrgency();
+  }
 }
 
 void Coordinator::Submit(LinkId link, op::Batch batch, size_t weight) {
@@ -338,7 +343,11 @@ void Coordinator::OnEvents(Served& served, std::span<const Event> events) {
   if (!served.links.empty()) UpdateSpace(served);
   for (const Event& event : events) {
     const auto link = served.links.find(event.session);
-    if (link != served.links.end()) FindLink(link->second)->OnEvent(event);
+    if (link != served.links.end()) {
+      SessionLink& found = *FindLink(link->second);
+      found.OnEvent(event);
+      found.TellUrgency();
+    }
     // A mount that keeps changing its gateway is in touch too.
     if (event.kind == Event::Kind::kSuperseded)
       served.presences[event.session].OnHeard(executor_.Now(), options_.lease);

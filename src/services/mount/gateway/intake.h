@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "src/services/frontend/traffic/pass.h"
 #include "src/services/mount/gateway/data_loops.h"
 #include "src/services/mount/gateway/options.h"
 #include "src/services/mount/gateway/sides.h"
@@ -32,6 +33,7 @@ struct PortContext {
   size_t held_bytes = 0;   // of all intakes
   size_t read_bytes = 0;   // being read, or waiting for a socket
   env::Time full_until{};  // the disks have just refused an upload
+  traffic::Turns turns{writer.env.executor};
 };
 
 class Intake {

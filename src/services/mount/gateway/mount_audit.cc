@@ -1,11 +1,7 @@
-// What the coordinator tells the audit log. A member knows files by their inodes, not their paths.
-#include <array>
-#include <string>
-#include <variant>
-
+// What the coordinator tells the audit log.
 #include "src/base/audit.h"
-#include "src/base/text.h"
 #include "src/services/mount/gateway/coordinator.h"
+#include "src/services/mount/gateway/item_names.h"
 
 namespace cairn::mount {
 
@@ -26,24 +22,7 @@ void Coordinator::Audit(LinkId id, std::string_view call, std::string_view key,
 }
 
 void Coordinator::AuditItems(LinkId id, const op::Batch& batch) const {
-  constexpr std::array kCalls = {"Make",        "Link",  "Unlink",        "Rename",
-                                 "Write",       "Punch", "SetAttributes", "SetXattr",
-                                 "SetFileLock", "Link",  "Unlink"};
-  static_assert(kCalls.size() == std::variant_size_v<decltype(Item::change)>);
-  const auto entry = [](Ino in, const std::string& name) {
-    return std::to_string(in.value) + '/' + name;
-  };
-  const auto key_of = [&](const auto& change) {
-    std::vector<std::string> parts;
-    if constexpr (requires { change.ino; }) parts.push_back(std::to_string(change.ino.value));
-    if constexpr (requires { change.parent; }) parts.push_back(entry(change.parent, change.name));
-    if constexpr (requires { change.to_name; })
-      parts = {entry(change.from_parent, change.from_name),
-               entry(change.to_parent, change.to_name)};
-    return Join(parts, " ");
-  };
-  for (const Item& item : batch.items)
-    Audit(id, kCalls[item.change.index()], std::visit(key_of, item.change));
+  for (const Item& item : batch.items) Audit(id, CallOfItem(item), KeyOfItem(item));
 }
 
 }  // namespace cairn::mount

@@ -7,6 +7,10 @@
 #include "src/base/memory_pool.h"
 #include "src/env/time.h"
 
+namespace cairn::traffic {
+class Meter;
+}
+
 namespace cairn::mount {
 
 struct GatewayOptions {
@@ -24,7 +28,8 @@ struct GatewayOptions {
   // against the second limit too, and may take half of it.
   size_t link_memory_bytes = 16 << 20;
   size_t memory_bytes = 64 << 20;
-  MemoryPool::Share memory{};  // lends more
+  MemoryPool::Share memory{};       // lends more
+  traffic::Meter* meter = nullptr;  // may be null
 
   // A batch with no more data than this takes it along in its entry. That is one sync in place of
   // three. It ends when the file system has `max_inline_bytes` that the cleaner has not moved.

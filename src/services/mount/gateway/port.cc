@@ -17,6 +17,8 @@ constexpr size_t kMaxUnsentControlBytes = 64 << 20;
 constexpr size_t kTicketSecretBytes = 16;
 // A connection is read until it has so many changes that wait for one on another connection.
 constexpr size_t kMaxEarlyChanges = 2;
+// Further listings of a paused link do not wait, because the protocol has no way to refuse them.
+constexpr size_t kMaxWaitingLists = 256;
 
 bool IsControlRequest(const wire::Frame& frame) {
   return std::holds_alternative<wire::KeepAlive>(frame) ||
@@ -152,15 +154,39 @@ void MountPort::Join(std::unique_ptr<Connection> connection, const std::string& 
   if (link->data.size() > link->extra_connections) return;
   connection->id = id;
   connection->reads.emplace(context_, coordinator_[link->lane], id, *connection->channel,
-                            link->data.size());
+                            *link->traffic, link->data.size());
   link->data.push_back(std::move(connection));
 }
 
 bool MountPort::OnControl(LinkId id, Link& link, wire::Frame frame) {
   if (!link.intake || !IsControlRequest(frame)) return false;
-  coordinator_[link.lane].Call(&CoordinatorSide::Serve, id, std::move(frame),
-                               link.intake->IsStuck());
+  if (link.traffic->paused() && std::holds_alternative<wire::List>(frame) &&
+      link.lists.size() < kMaxWaitingLists) {
+    link.lists.push_back(std::move(frame));
+  } else {
+    PassOn(id, link, std::move(frame));
+  }
   return true;
+}
+
+void MountPort::PassOn(LinkId id, Link& link, wire::Frame request) {
+  link.traffic->OnRequest(request);
+  coordinator_[link.lane].Call(&CoordinatorSide::Serve, id, std::move(request),
+                               link.intake->IsStuck());
+}
+
+// One of each kind goes first, so that a long copy does not keep a listing or a read waiting.
+void MountPort::Resume(LinkId id) {
+  Link& link = links_.at(id);
+  for (bool first = true; !link.lists.empty() && (first || !link.traffic->paused());
+       first = false) {
+    PassOn(id, link, std::move(link.lists.front()));
+    link.lists.pop_front();
+  }
+  for (const std::unique_ptr<Connection>& connection : link.data)
+    connection->reads->BeginMore(/*due=*/true);
+  if (!TakeChanges(link, /*due=*/true)) return Drop(id);
+  FollowRoom(link);
 }
 
 bool MountPort::OnData(Link& link, Connection& from, wire::Frame frame, SharedBytes data) {
@@ -177,12 +203,14 @@ bool MountPort::OnData(Link& link, Connection& from, wire::Frame frame, SharedBy
 }
 
 // Passes the changes of all connections on in the order of their numbers, up to the first gap.
-bool MountPort::TakeChanges(Link& link) {
+bool MountPort::TakeChanges(Link& link, bool due) {
   for (bool took = true; std::exchange(took, false);) {
     for (const std::unique_ptr<Connection>& connection : link.data) {
       for (auto& changes = connection->changes; !changes.empty(); changes.pop_front()) {
         auto& [change, data] = changes.front();
         if (link.extra_connections > 0 && change.number > link.intake->next_number()) break;
+        if (!std::exchange(due, false) && link.traffic->paused()) return true;
+        link.traffic->OnChange(change, data.size());
         if (!link.intake->Add(std::move(change), std::move(data))) return false;
         took = true;
       }
@@ -194,6 +222,7 @@ bool MountPort::TakeChanges(Link& link) {
 // The connection that brings the next change has no earlier one waiting, so a gap never pauses it.
 void MountPort::FollowRoom(Link& link) {
   const bool room = link.intake->HasRoom();
+  link.traffic->SetBehind(!room);
   for (const std::unique_ptr<Connection>& connection : link.data)
     connection->SetReading(room && connection->changes.size() < kMaxEarlyChanges);
 }
@@ -220,6 +249,8 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::La
     log::Warn("the bytes of a mount cannot be stored; it will send them again", {{"error", why}});
     End(link, {wire::Farewell::Cause::kElsewhere, why.message()});
   };
+  found->traffic.emplace(context_.writer.env.executor, context_.options.meter, context_.turns,
+                         found->control->address, [this, link] { Resume(link); });
   found->lane = lane;
   found->ticket = welcome.ticket;
   found->may_write = !welcome.read_only;
@@ -229,9 +260,18 @@ void MountPort::Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::La
   found->control->channel->Send(std::move(welcome));
 }
 
+void MountPort::Identify(LinkId link, std::string user, std::string file_system) {
+  if (Link* found = Find(link)) found->traffic->Identify(user, std::move(file_system));
+}
+
+void MountPort::SetUrgent(LinkId link, bool urgent) {
+  if (Link* found = Find(link)) found->traffic->SetUrgent(urgent);
+}
+
 void MountPort::Send(LinkId link, wire::Frame frame) {
   Link* found = Find(link);
   if (found == nullptr) return;
+  found->traffic->OnAnswer(frame);
   found->control->channel->Send(frame);
   if (found->control->channel->unsent_bytes() <= kMaxUnsentControlBytes) return;
   context_.options.memory.CountRefusal();

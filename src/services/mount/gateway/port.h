@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,6 +31,8 @@ class MountPort final : public PortSide {
   void Copy(std::vector<Source> sources, Tenant tenant, SegmentWrite::Done done);
 
   void Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) override;
+  void Identify(LinkId link, std::string user, std::string file_system) override;
+  void SetUrgent(LinkId link, bool urgent) override;
   void Send(LinkId link, wire::Frame frame) override;
   void SetInlining(LinkId link, Inlining inlining) override;
   void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) override;
@@ -38,6 +42,8 @@ class MountPort final : public PortSide {
   class Connection;
   // It has the id of its control connection.
   struct Link {
+    std::optional<LinkTraffic> traffic;  // from the Welcome on
+    std::deque<wire::Frame> lists;       // that wait while it is paused
     std::unique_ptr<Connection> control;
     std::vector<std::unique_ptr<Connection>> data;  // in the order of their Joins
     uint32_t extra_connections = 0;                 // that it may have
@@ -59,8 +65,11 @@ class MountPort final : public PortSide {
   // These three return false if the frame does not belong there.
   bool OnControl(LinkId id, Link& link, wire::Frame frame);
   static bool OnData(Link& link, Connection& from, wire::Frame frame, SharedBytes data);
-  static bool TakeChanges(Link& link);
+  // `due`: the first change does not wait for the end of a pause.
+  static bool TakeChanges(Link& link, bool due = false);
   static void FollowRoom(Link& link);
+  void PassOn(LinkId id, Link& link, wire::Frame request);
+  void Resume(LinkId id);
   void Drop(LinkId id);
   Link* Find(LinkId id);
   void Tick();

@@ -42,9 +42,11 @@ void Reads::Flush() {
   BeginMore();
 }
 
-void Reads::BeginMore() {
+void Reads::BeginMore(bool due) {
   charged_.Set(open_bytes_ + channel_.unsent_bytes());
-  for (; !waiting_.empty() && MaybeTakeRoom(); waiting_.pop_front()) {
+  for (; !waiting_.empty(); waiting_.pop_front()) {
+    if ((!std::exchange(due, false) && traffic_.paused()) || !MaybeTakeRoom()) break;
+    traffic_.OnRead(waiting_.front());
     last_number_ += kMaxOfLink;
     open_[last_number_] = {waiting_.front(), port_.writer.env.executor.Now()};
     open_bytes_ += waiting_.front().length;
@@ -84,6 +86,7 @@ void Reads::OnRead(uint64_t number, const Result<std::vector<SharedBytes>>& piec
     channel_.Send(wire::Data{open.read.call, true});
     coordinator_.Call(&CoordinatorSide::CountFailure);
   }
+  traffic_.OnReadEnded(open.read, open.began, !pieces.ok());
   open_bytes_ -= open.read.length;
   open_.erase(number);
   flush_.Request();

@@ -9,6 +9,7 @@
 
 #include "src/base/tally.h"
 #include "src/services/mount/gateway/intake.h"
+#include "src/services/mount/gateway/link_traffic.h"
 #include "src/services/mount/wire/channel.h"
 
 namespace cairn::mount {
@@ -19,11 +20,12 @@ class Reads {
 
   // The references outlive it. `place` tells it from the others of its link, and is below kMaxOfLink.
   Reads(PortContext& port, Bridge<CoordinatorSide>& coordinator, LinkId link,
-        wire::FrameStream& channel, uint64_t place)
+        wire::FrameStream& channel, LinkTraffic& traffic, uint64_t place)
       : port_(port),
         coordinator_(coordinator),
         link_(link),
         channel_(channel),
+        traffic_(traffic),
         last_number_(place) {}
 
   // Of the one that awaits this call of Fetch.
@@ -32,8 +34,8 @@ class Reads {
   // False: it is one too many.
   bool Add(const wire::Read& read);
   void Fetch(uint64_t call, Result<std::vector<Source>> sources);
-  // Call this when the channel has drained.
-  void BeginMore();
+  // Call this when the channel has drained. `due`: the first read does not wait for the end of a pause.
+  void BeginMore(bool due = false);
 
  private:
   struct Open {
@@ -53,6 +55,7 @@ class Reads {
   Bridge<CoordinatorSide>& coordinator_;
   const LinkId link_;
   wire::FrameStream& channel_;
+  LinkTraffic& traffic_;
   std::deque<wire::Read> waiting_;
   std::map<uint64_t, Open> open_;  // by a number of our own, because a mount's may repeat
   uint64_t last_number_;

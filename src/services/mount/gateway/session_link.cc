@@ -459,7 +459,19 @@ void SessionLink::Revoke(LockId id, uint64_t grant, LockMode keep) {
   Send(wire::Revoke{LockOfMount(id), grant, keep});
 }
 
+void SessionLink::TellUrgency() {
+  if (parts_.options.meter == nullptr || ended_) return;
+  const auto session = parts_.machine.sessions().find(session_);
+  if (session == parts_.machine.sessions().end()) return;
+  const Head& head = parts_.machine.head();
+  const bool owes_journal = !session->second.read_only && session->second.flushed < head.flushes;
+  const bool urgent =
+      !revocations_.empty() || !early_releases_.empty() || owes_journal || head.paused_for != 0;
+  if (std::exchange(urgent_, urgent) != urgent) parts_.port.Call(&PortSide::SetUrgent, id_, urgent);
+}
+
 void SessionLink::Tick() {
+  TellUrgency();
   if (told_full_ != FullSubtrees()) SendAlive();
   const auto is_ignored = [this](const auto& each) {
     return parts_.executor.Now() - each.second.since >= parts_.options.revoke_limit;

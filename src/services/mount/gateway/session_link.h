@@ -76,6 +76,8 @@ class SessionLink {
   void Send(wire::Frame frame);
   void SendAlive(uint64_t call = 0);
   void End(wire::Farewell::Cause cause, std::string message);
+  // Tells the port if others have begun, or ceased, to wait for this mount.
+  void TellUrgency();
   // Call it about once a second.
   void Tick();
 
@@ -157,6 +159,7 @@ class SessionLink {
   std::set<LockId> blocked_;                  // requests that wait until it may take
   std::optional<std::string> next_taken_;     // the key at which RevokeTakenLocks goes on
   bool kept_alive_ = false;                   // so the mount has got the Welcome
+  bool urgent_ = false;
   bool repeating_ = false;
   bool ended_ = false;
   env::TurnTask propose_;

@@ -58,6 +58,9 @@ class CoordinatorSide {
 class PortSide {
  public:
   virtual void Admit(LinkId link, wire::Welcome welcome, Tenant tenant, env::Lane lane) = 0;
+  // These two are as in LinkTraffic, and come only if the gateway has a meter.
+  virtual void Identify(LinkId link, std::string user, std::string file_system) = 0;
+  virtual void SetUrgent(LinkId link, bool urgent) = 0;
   virtual void Send(LinkId link, wire::Frame frame) = 0;
   virtual void SetInlining(LinkId link, Inlining inlining) = 0;
   virtual void Fetch(LinkId link, uint64_t call, Result<std::vector<Source>> sources) = 0;

@@ -290,6 +290,7 @@ Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig
   options.wrap = [settings, limits](const env::Env& env) {
     return tls::Wrap(env, settings, limits);
   };
+  options.gateway.meter = &process.meter;
   options.gateway.memory_bytes = std::max<size_t>(budget.buffer_bytes / 5, 4 << 20);
   if (!mounts.listen.empty())
     options.gateway.memory = budget.pool->Add("mount", options.gateway.memory_bytes);

@@ -52,6 +52,7 @@ Call::Call(GatewayContext& context, http::Exchange exchange)
       exchange_(exchange),
       began_(context.executor.Now()),
       id_(NewRequestId(context)),
+      pass_(context.executor, context.options.meter, &context.turns),
       ticket_(context.transfers) {
   ++context_.totals.requests_in_flight;
 }
@@ -61,10 +62,8 @@ Call::~Call() {
 }
 
 void Call::Start(const http::RawRequest& raw) {
-  if (audit::Wants(audit::Kind::kRefusal)) {
-    audited_.peer = raw.peer;
-    audited_.method = raw.method;
-  }
+  audited_.peer = raw.peer;
+  audited_.method = raw.method;
   if (auto error = ParseRequest(raw, context_.options.domain, &request_)) return Fail(*error);
   if (request_.bucket == "_cairn" && FindOwnPath() == nullptr) return AnswerUnsigned();
   if (RedirectToPage(*this)) return;
@@ -109,7 +108,8 @@ void Call::BeginAnonymous() {
   }
   caller_.set_anonymous(true);
   if (auto error = ReadUnsignedPayload(request_, &payload_)) return Fail(*error);
-  if (Choose()) ScreenCall(*this, /*anonymous=*/true, [this] { RunOperation(*this); });
+  if (!Choose()) return;
+  AwaitTurn("", [this] { ScreenCall(*this, /*anonymous=*/true, [this] { RunOperation(*this); }); });
 }
 
 void Call::AcceptForm(std::string key, NamedValues fields, env::Task then) {
@@ -152,7 +152,7 @@ void Call::Authenticate(env::Task then) {
       absl::string_view(credentials_.access_key.data(), credentials_.access_key.size()));
   // Only the store's present secret can prove a signature wrong.
   if (known == context_.secrets.end() || Verify(known->second)) return FetchSecret(std::move(then));
-  then();
+  AwaitTurn(known->second, std::move(then));
 }
 
 const OwnPath* Call::FindOwnPath() const {
@@ -201,7 +201,7 @@ void Call::FetchSecret(env::Task then) {
     const KnownSecret& known =
         context_.secrets[key.id()] = {key.secret(), key.serial(), key.user()};
     if (auto error = Verify(known)) return Fail(*error);
-    then();
+    AwaitTurn(known, std::move(then));
   });
 }
 
@@ -274,6 +274,7 @@ void Call::OnUpload(std::string_view piece, bool last) {
     return exchange_.IfClientWaits(
         Guard([this, kept = std::string(piece)] { OnUpload(kept, true); }));
   }
+  moved_.received += piece.size();
   progress_->OnUpload(piece, last);
 }
 
@@ -358,6 +359,7 @@ http::AnswerFields& Call::Fields() {
 }
 
 void Call::Reply(int status, const http::AnswerFields& fields, std::string_view body) {
+  CountSent(body.size());
   End(status);
   exchange_.Reply(status, fields, body);
 }
@@ -392,6 +394,7 @@ void Call::End(int status) {
   CHECK(!ended_, "a call is answered once");
   ended_ = true;
   Audit(request_.key, status, audited_.error);
+  if (pass_.counts()) TellMeter(status);
   --context_.totals.requests_in_flight;
   GatewayStats::Operation& counts = context_.counts[static_cast<size_t>(operation_)];
   ++counts.answers[status];

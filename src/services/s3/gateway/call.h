@@ -79,6 +79,15 @@ class Call final : public http::AnswerMaker {
   // The same for a request to STS, whose signature covers `body`.
   void AcceptSts(std::string_view body, env::Task then);
 
+  // ---- Its traffic
+
+  // Bytes of the answer. Reply counts its body itself.
+  void CountSent(size_t bytes) { moved_.sent += bytes; }
+  // For a long body: tells of the bytes since the last call. False: the body must pause, and the pass
+  // runs what it is given when that ends.
+  bool MayMoveMore();
+  traffic::Pass& pass() { return pass_; }
+
   // ---- The store. If it does not answer, the call fails, and `then` does not run.
 
   // With the request's caller, bucket and key.
@@ -163,6 +172,11 @@ class Call final : public http::AnswerMaker {
   void Authenticate(env::Task then);
   void FetchSecret(env::Task then);
   MaybeError Verify(const KnownSecret& known);
+  // Runs `then` when the user's limit and turn allow, which may be at once.
+  void AwaitTurn(std::string_view user, env::Task then);
+  void AwaitTurn(const KnownSecret& known, env::Task then);
+  // `status` is 0 while the call goes on.
+  void TellMeter(int status);
   bool Choose();
   MaybeError ReadExtras();
   void Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> upload,
@@ -189,6 +203,11 @@ class Call final : public http::AnswerMaker {
     std::string_view error;  // a constant
     bool changes = false;
   } audited_;
+  struct {
+    uint64_t received = 0, sent = 0;  // that the meter has not heard of
+    uint64_t earlier = 0;
+  } moved_;
+  traffic::Pass pass_;
   Transfers::Ticket ticket_;
   std::unique_ptr<Progress> progress_;
   std::optional<env::Routine<>> routine_;

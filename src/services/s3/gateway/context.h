@@ -12,6 +12,7 @@
 #include "src/env/log_limit.h"
 #include "src/net/http/exchange.h"
 #include "src/objects/chain/extents.h"
+#include "src/services/frontend/traffic/pass.h"
 #include "src/services/s3/gateway/dispatch.h"
 #include "src/services/s3/gateway/gateway.h"
 #include "src/services/s3/gateway/hash_queue.h"
@@ -23,7 +24,7 @@ namespace cairn::s3 {
 struct KnownSecret {
   std::string secret;
   uint64_t serial = 0;
-  std::string user = {};  // for the audit log
+  std::string user = {};  // for the audit log, and for its limit
 };
 
 struct GatewayContext {
@@ -40,6 +41,7 @@ struct GatewayContext {
   bool awaits_initial_key = !options.initial_key.empty();
   http::AnswerFields fields = {};  // kept for its memory
   Transfers transfers{executor, options.memory_bytes, options.memory, options.memory_timeout};
+  traffic::Turns turns{executor};
   const http::Server* server = nullptr;  // set before the first request
   HashWorkers hash_workers{executor, options.hash_workers};
   // Those whose commit has no outcome yet. Their client may be gone.

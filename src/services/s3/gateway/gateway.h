@@ -23,6 +23,10 @@ class Extents;
 class Session;
 }  // namespace cairn::objects
 
+namespace cairn::traffic {
+class Meter;
+}
+
 namespace cairn::s3 {
 
 class Call;
@@ -53,6 +57,7 @@ struct GatewayOptions {
   std::vector<std::string> trusted_proxies;  // as from IpNetworkBytes
   std::string initial_key, initial_secret;   // empty: none
   std::vector<OwnPath> own_paths;
+  traffic::Meter* meter = nullptr;                                 // may be null
   std::string_view (*page_file)(std::string_view name) = nullptr;  // empty if it is unknown
 };
 

@@ -115,7 +115,9 @@ class ObjectSender final : public Progress {
   // Extents counts the pieces against its memory until it is asked for more.
   void OnDrained() override {
     if (!std::exchange(awaits_client_, false)) return;
-    last_byte_.empty() ? Pull() : Finish({&last_byte_, 1});
+    if (!last_byte_.empty()) return Finish({&last_byte_, 1});
+    if (call_.MayMoveMore()) return Pull();
+    call_.pass().Then(call_.Guard([this] { Pull(); }));
   }
 
   void Pull() {
@@ -137,6 +139,7 @@ class ObjectSender final : public Progress {
     size_t bytes = 0;
     for (const SharedBytes& piece : pieces) bytes += piece.size();
     context.totals.object_bytes_sent += bytes;
+    call_.CountSent(bytes);
     if (!reader_.at_end()) {
       call_.exchange().Send(pieces);
     } else if (bytes > kSmallBodyBytes &&

@@ -149,7 +149,7 @@ class ObjectReceiver final : public Progress {
 
   // For Pace. Bytes that wait for their hash keep whole buffers alive, so they go now.
   std::optional<size_t> Settle() {
-    if (paused_ || received_) return std::nullopt;
+    if ((paused_ && !call_.pass().waits()) || received_) return std::nullopt;
     const size_t held = head_.size() + gathered_.size() + queue_->queued_bytes();
     if (unhashed_bytes_ > 0) HashOnWorker();
     return held;
@@ -211,10 +211,13 @@ class ObjectReceiver final : public Progress {
   }
 
   void FinishUpload() {
+    // A body may fit into the buffers whole, and is in others' way until the disks have it.
+    call_.pass().SetBehind(!small());
     upload_->Finish(call_.Guard([this](const Result<std::vector<objects::Slice>>& slices) {
       if (!slices.ok()) return call_.Fail(ErrorOfBytes(slices.status()));
       for (const objects::Slice& slice : *slices) objects::SetSlice(slice, body().add_slices());
       durable_ = true;
+      call_.pass().SetBehind(false);
       Advance();
     }));
   }
@@ -237,7 +240,10 @@ class ObjectReceiver final : public Progress {
         if (!received_) Throttle();
       }));
     }
-    const bool pause = awaits_disks_ || (queue_ && queue_->queued_bytes() >= window());
+    call_.pass().SetBehind(awaits_disks_);
+    const bool held = !small() && !call_.MayMoveMore();
+    if (held) call_.pass().Then(call_.Guard([this] { received_ ? void() : Throttle(); }));
+    const bool pause = held || awaits_disks_ || (queue_ && queue_->queued_bytes() >= window());
     if (pause == std::exchange(paused_, pause)) return;
     pause ? call_.exchange().PauseBody() : call_.exchange().ReadBody();
   }

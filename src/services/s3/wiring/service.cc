@@ -132,6 +132,7 @@ HostedGatewayOptions OptionsOf(const S3Config& s3, size_t cores, const frontend:
   gateway.initial_key = s3.initial_key;
   gateway.initial_secret = s3.initial_secret;
   gateway.page_file = console::PageFile;
+  gateway.meter = &process.meter;
   gateway.lifecycle_day = s3.lifecycle_day;
   gateway.hash_workers = config::HashWorkersOfLoop(cores, loops);
   gateway.max_connections = objects::ConnectionsOfEach(budget);

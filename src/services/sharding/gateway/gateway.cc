@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/call_meter.h"
 #include "src/services/sharding/gateway/job.h"
 #include "src/services/sharding/gateway/kv_calls.h"
 #include "src/services/sharding/gateway/root_calls.h"
@@ -31,7 +32,7 @@ Gateway::Gateway(const member::HostView& host, router::EtcdFrontEnd& front_end, 
                .identities = identities_,
                .slices = std::make_shared<frontend::SliceQueue>(host.executor()),
                .own_writes = std::move(own_writes)} {
-  ServeKeys(host);
+  ServeKeys(host, front_end.meter());
   ServeRoot();
   clients_.HandleHttp("/", std::bind_front(&router::StoreRouter::ServeHttp, &router_));
   clients_.SetServing(true);
@@ -39,6 +40,7 @@ Gateway::Gateway(const member::HostView& host, router::EtcdFrontEnd& front_end, 
 
 Gateway::~Gateway() {
   clients_.SetObserver(nullptr);
+  clients_.SetGate({});
   clients_.Close(etcd::NoSuchStore(name_));
   while (!context_.jobs.empty()) std::shared_ptr(context_.jobs.back())->Over();
   context_.slices->Close();
@@ -48,7 +50,7 @@ void Gateway::EndStreams() {
   for (const std::shared_ptr<Job>& job : std::vector(context_.jobs)) job->Stop();
 }
 
-void Gateway::ServeKeys(const member::HostView& host) {
+void Gateway::ServeKeys(const member::HostView& host, traffic::Meter* meter) {
   const auto own = std::ref(context_);
   const auto write = [&](command::Kind kind) {
     return std::bind_front(TakeWrite, own, std::cref(host), kind);
@@ -73,8 +75,18 @@ void Gateway::ServeKeys(const member::HostView& host) {
     const etcd::CallerPtr caller = identities_.Last(info);
     return frontend::AuditedStore::Who{caller != nullptr ? caller->name : ""};
   };
-  frontend::AuditCalls(clients_,
-                       {name_, frontend::AuditedStore::Part::kGateway, is_open, identify});
+  const frontend::AuditedStore audited{name_, frontend::AuditedStore::Part::kGateway, is_open,
+                                       identify};
+  frontend::AuditCalls(clients_, audited);
+  frontend::MeterHooks hooks;
+  hooks.may_be_lock = [](std::string_view) { return true; };  // only the key's shard knows
+  hooks.knows_caller = [this](const http::CallInfo& info) {
+    return identities_.Find(info).has_value();
+  };
+  hooks.learn_caller = [this](const http::CallInfo& info, env::Task then) {
+    identities_.Ask(info, [go_on = std::move(then)](const Result<Identity>&) mutable { go_on(); });
+  };
+  frontend::MeterCalls(clients_, host.executor(), meter, audited, std::move(hooks));
 }
 
 void Gateway::ServeRoot() {

@@ -26,7 +26,7 @@ class Gateway {
   void EndStreams();
 
  private:
-  void ServeKeys(const member::HostView& host);
+  void ServeKeys(const member::HostView& host, traffic::Meter* meter);
   void ServeRoot();
   // These make `site` pass a method on to a copy of the root, as it is.
   void PassUnary(http::Site& site, std::string_view path);

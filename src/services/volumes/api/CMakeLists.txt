@@ -1,7 +1,7 @@
 # Serves the sessions of one volume.
 cairn_library(volumes_api SOURCES duties.cc history_ages.cc pending_commits.cc recent_writers.cc session_stream.cc
     volume_api.cc writer_queue.cc
-  DEPS cairn_background cairn_volumes_state cairn_etcd_api cairn_frontend)
+  DEPS cairn_background cairn_volumes_state cairn_etcd_api cairn_frontend cairn_traffic)
 
 # One program for the members' side, because each costs the time of a link.
 cairn_test(volumes_api_test

@@ -19,6 +19,10 @@
 #include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/state/machine.h"
 
+namespace cairn::traffic {
+class Meter;
+}
+
 namespace cairn::volumes {
 
 // The simulator makes these short.
@@ -69,7 +73,8 @@ struct VolumeParts {
   std::function<void(const Status&)> read_failed;
   VolumeTimes times;
   std::shared_ptr<VolumeStats> stats;
-  MemoryPool::Share memory;  // that of the client port
+  MemoryPool::Share memory;         // that of the client port
+  traffic::Meter* meter = nullptr;  // may be null
 
   // An older member would refuse a commit for good, although its base may still be applied.
   bool HasEarlyTurns() const { return versions.Allows(version::kSeventh); }

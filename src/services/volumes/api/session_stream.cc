@@ -9,7 +9,7 @@
 #include "src/base/mutation.h"
 #include "src/cluster/apply/stats.h"
 #include "src/services/etcd/api/calls/resumed.h"
-#include "src/services/frontend/call_audit.h"
+#include "src/services/frontend/call_meter.h"
 #include "src/services/volumes/state/history.h"
 
 namespace cairn::volumes {
@@ -66,6 +66,15 @@ Status Conflict() { return {StatusCode::kAborted, Reason::kFenced, "another comm
 
 }  // namespace
 
+SessionStream::Job SessionStream::Waiting::job() const {
+  const auto* const write = std::get_if<Write>(&request.what);
+  const std::string_view call = write != nullptr ? (write->last ? "Commit" : "Write")
+                                : std::holds_alternative<Begin>(request.what) ? "Begin"
+                                : std::holds_alternative<Read>(request.what)  ? "Read"
+                                                                              : "Abort";
+  return {{request.session, request.tag}, came, call, message.size()};
+}
+
 template <class Callback>
 auto SessionStream::IfOpen(Callback callback) {
   return lifetime_.Guard([this, callback = std::move(callback)](const auto&... arguments) mutable {
@@ -75,7 +84,12 @@ auto SessionStream::IfOpen(Callback callback) {
 
 SessionStream::SessionStream(VolumeApi& api, uint64_t number, const etcd::Callers& callers,
                              const http::CallInfo& info, http::StreamCall call)
-    : api_(&api), number_(number), call_(call), caller_(callers, info) {
+    : api_(&api),
+      number_(number),
+      call_(call),
+      caller_(callers, info),
+      peer_(info.peer),
+      pass_(parts().executor.loop(), parts().meter) {
   if (info.resumed.empty()) return;
   WireReader r = etcd::Resumed(info.resumed).rest;
   codec::Read(r, is_new_, holds_);
@@ -135,6 +149,7 @@ bool SessionStream::Take(Waiting& waiting) {
   if (!waiting.refreshed && (!allowed.ok() || !parts().catch_up.done())) return AwaitRefresh();
   // The lock and its queue were got with the rights, so giving them up needs none.
   if (!allowed.ok() && (answered || !lock_)) return !answered || Fail(job, allowed);
+  if (answered && pass_.counts() && !MayBegin(waiting)) return false;
   if (first_tag_ == 0) first_tag_ = job.ticket.tag;
   if (writes) last_write_ = job.ticket;
 
@@ -150,6 +165,22 @@ bool SessionStream::Take(Waiting& waiting) {
     Release(job.ticket);
   } else if (allowed.ok()) {
     TakeAlive(job.ticket);
+  }
+  return true;
+}
+
+// Other writers wait while this one has the lock, so its next transaction waits instead.
+bool SessionStream::MayBegin(Waiting& waiting) {
+  if (std::exchange(waiting.paid, true)) return true;
+  const etcd::CallerPtr& caller = caller_.last();
+  pass_.SetUser(frontend::UserOfCluster(parts().name, caller != nullptr ? caller->name : ""));
+  const traffic::Cost cost{1, waiting.message.size()};
+  if (lock_ || std::holds_alternative<Abort>(waiting.request.what)) {
+    pass_.Pay(cost);
+  } else if (!pass_.MayGo(cost)) {
+    ++awaited_;
+    pass_.Then(IfOpen([this] { Resume(); }));
+    return false;
   }
   return true;
 }
@@ -619,11 +650,22 @@ bool SessionStream::Fail(const Job& job, const Status& why) {
   if (why.reason() == Reason::kNone) parts().read_failed(why);
   std::string bytes;
   Encode(Reply{.tag = job.ticket.tag, .outcome = outcome, .text = TextOf(why)}, &bytes);
-  Send(job, std::move(bytes));
+  Send(job, std::move(bytes), why.message());
   return true;
 }
 
-void SessionStream::Send(const Job& job, std::string reply) {
+void SessionStream::Send(const Job& job, std::string reply, std::string_view error) {
+  pass_.Pay({.bytes = reply.size()});
+  if (pass_.watched()) {
+    pass_.Record({.service = traffic::Service::kSqlite,
+                  .call = job.call,
+                  .client = peer_,
+                  .target = parts().name,
+                  .error = error,
+                  .received = job.bytes,
+                  .sent = reply.size(),
+                  .took = (parts().executor.NowExact() - job.came).count()});
+  }
   quiet_since_ = parts().executor.Now();
   ++parts().stats->requests;
   parts().stats->time += (quiet_since_ - job.came).count();
@@ -637,9 +679,19 @@ void SessionStream::SendInterim(const Job& job, Outcome outcome) {
   call_.Send(std::move(bytes));
 }
 
+void SessionStream::TellClaim() {
+  const bool holds = SeemsToWork();
+  if (!pass_.watched() || !(holds || (beginning_ && beginning_->queued))) return;
+  const etcd::CallerPtr& caller = caller_.last();
+  const std::string user = frontend::UserOfCluster(parts().name, caller ? caller->name : "");
+  parts().meter->NoteClaim(traffic::Spelled(traffic::Service::kSqlite, parts().name),
+                           traffic::ClientName(user, peer_), holds);
+}
+
 void SessionStream::Tick() {
   OnApplied();  // an entry without a command tells nobody
   if (api_ == nullptr) return;
+  TellClaim();
   if (SeemsToWork() && !MUTATION("volumes-idle-holder-loses-lock")) {
     api_->KeepTicking();
     const bool due = parts().executor.Now() - told_ >= parts().times.lock_silence / 5;

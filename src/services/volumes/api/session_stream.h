@@ -14,6 +14,7 @@
 #include "src/base/lifetime.h"
 #include "src/net/http/server.h"
 #include "src/services/etcd/api/calls/stream_caller.h"
+#include "src/services/frontend/traffic/pass.h"
 #include "src/services/volumes/api/volume_api.h"
 
 namespace cairn::volumes {
@@ -42,6 +43,8 @@ class SessionStream final : public http::StreamHandler {
   struct Job {
     Ticket ticket;
     env::Time came;
+    std::string_view call;  // a constant
+    size_t bytes;
   };
   struct Waiting {
     std::string message;
@@ -50,8 +53,9 @@ class SessionStream final : public http::StreamHandler {
     bool refreshed = false;  // this copy has all that was acknowledged before it came
     bool fetched = false;    // its blocks were read on another thread
     std::optional<env::Time> lacks_base = {};  // since then
+    bool paid = false;                         // towards its user's limit
 
-    Job job() const { return {{request.session, request.tag}, came}; }
+    Job job() const;
   };
   struct Beginning {
     Job job;
@@ -75,6 +79,7 @@ class SessionStream final : public http::StreamHandler {
   void Run();
   // All that return a bool say whether the request is done with. If not, Run will be called again.
   bool Take(Waiting& waiting);
+  bool MayBegin(Waiting& waiting);
   bool AwaitRefresh();
   bool AwaitBlocks(Waiting& waiting, const std::vector<uint32_t>& blocks);
   bool AwaitTime(env::Duration pause);
@@ -112,7 +117,8 @@ class SessionStream final : public http::StreamHandler {
   void Answer(const Job& job, const Snapshot& snapshot = {});
   // Returns true, for the convenience of Take.
   bool Fail(const Job& job, const Status& why);
-  void Send(const Job& job, std::string reply);
+  void Send(const Job& job, std::string reply, std::string_view error = {});
+  void TellClaim();
   void SendInterim(const Job& job, Outcome outcome);
   void Finish(const Status& status);
   bool MayBeCutByStop() const;
@@ -122,6 +128,8 @@ class SessionStream final : public http::StreamHandler {
   const uint64_t number_;
   http::StreamCall call_;
   etcd::StreamCaller caller_;
+  const std::string peer_;
+  traffic::Pass pass_;
   std::deque<Waiting> inbox_;
   uint32_t awaited_ = 0;  // events, before the inbox goes on
   bool running_ = false;

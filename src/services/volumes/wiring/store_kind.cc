@@ -73,7 +73,7 @@ Machine& MachineOf(member::StoreCopy& group) {
 
 void ServeVolumes(router::EtcdFrontEnd& front_end, NodeId self, const VolumeTimes& times,
                   const std::shared_ptr<VolumeStats>& stats) {
-  front_end.ExtendAll([self, times, stats](etcd::StoreApi& store) {
+  front_end.ExtendAll([self, times, stats, meter = front_end.meter()](etcd::StoreApi& store) {
     member::StoreCopy& group = store.group();
     if (group.kind() != placement::kVolumeKind) return RefuseCalls(store);
     store.Keep(std::make_shared<ServedVolume>(
@@ -93,7 +93,8 @@ void ServeVolumes(router::EtcdFrontEnd& front_end, NodeId self, const VolumeTime
                            .read_failed = [&group](const Status& why) { group.OnReadFailed(why); },
                            .times = times,
                            .stats = stats,
-                           .memory = store.site().options().memory}));
+                           .memory = store.site().options().memory,
+                           .meter = meter}));
   });
 }
 

@@ -3,7 +3,8 @@ cairn_library(zookeeper_api
   SOURCES announcer.cc authentication.cc child_lists.cc connection.cc connections.cc front_end.cc inbox.cc
     long_reads.cc pipeline.cc reads.cc reconfig.cc sasl_super.cc service.cc session.cc sweeper.cc watch_table.cc
     request_audit.cc
-  DEPS cairn_background cairn_zookeeper_machine cairn_frontend cairn_auth_credentials cairn_auth_login cairn_majority_clock cairn_membership cairn_tls absl::btree)
+  DEPS cairn_background cairn_zookeeper_machine cairn_frontend cairn_auth_credentials cairn_auth_login
+    cairn_majority_clock cairn_membership cairn_tls cairn_traffic absl::btree)
 
 # These also cover the tree and the state machine.
 cairn_test(zookeeper_api_test

@@ -12,6 +12,10 @@
 #include "src/base/memory_pool.h"
 #include "src/env/time.h"
 
+namespace cairn::traffic {
+class Meter;
+}
+
 namespace cairn::zookeeper {
 
 struct Options {
@@ -47,6 +51,7 @@ struct Options {
   size_t max_connections = 10'000;
   size_t memory_bytes = 256 << 20;  // for requests, replies and watches of all clients
   MemoryPool::Share memory{};       // lends more
+  traffic::Meter* meter = nullptr;  // may be null
 };
 
 }  // namespace cairn::zookeeper

@@ -21,6 +21,7 @@ namespace {
 constexpr size_t kRequestsInATurn = 128;
 // A command takes no further request once it has reached one of these.
 constexpr size_t kCommandRequests = 512, kCommandBytes = 512 << 10;
+constexpr size_t kLimitedCommandRequests = 16;
 // kazoo reports a timeout instead if the refusal comes before its start() has returned.
 constexpr env::Duration kWrongPasswordPause = env::milliseconds(250);
 // Time for a person to type `addauth`. A stranger must not keep ephemeral nodes for ever.
@@ -72,6 +73,13 @@ void Pipeline::OnHeard() {
 void Pipeline::OnTick() {
   session_.OnTick();
   if (!connection_.open() || !ReviewUser()) return;
+  if (!pass_.watched()) {
+    ownership_.reset();
+  } else if (!ownership_) {
+    ownership_.emplace(*service_.options.meter, traffic::Spelled(traffic::Service::kZooKeeper, ""),
+                       session(),
+                       traffic::ClientName(authentication_.caller().user.name, connection_.peer()));
+  }
   if (!connection_.inbox().empty() || !service_.sound()) Work();
 }
 
@@ -108,6 +116,7 @@ bool Pipeline::Serve(const Request& request) {
     connection_.inbox().Pop(1);
     return true;
   }
+  if (pass_.counts() && !MayBegin(request)) return true;
   connection_.facts().last_op = request.op;
   connection_.facts().last_xid = request.xid;
   if (logs_in) {
@@ -134,13 +143,42 @@ bool Pipeline::Serve(const Request& request) {
   return true;
 }
 
+bool Pipeline::MayBegin(const Request& request) {
+  const uint64_t number = connection_.inbox().popped() + 1;
+  if (std::exchange(paid_frames_, number) == number) return true;
+  pass_.SetUser(authentication_.caller().user.name);
+  // Clients hold a lock with an ephemeral node, and release it by deleting that.
+  const bool releases =
+      request.op == Op::kCloseSession ||
+      (request.op == Op::kDelete && !service_.copy.machine.lessor().Keys(session(), 1).empty());
+  if (releases) {
+    pass_.Pay({.requests = 1});
+  } else if (!pass_.MayGo({.requests = 1})) {
+    pass_.Then(Await<>([] {}));
+    return false;
+  }
+  return true;
+}
+
+// Only the first request of a command has waited for its user's limit, and a release has not.
+size_t Pipeline::MostWritesOfCommand() const {
+  if (!pass_.counts() || !pass_.limited()) return kCommandRequests;
+  return ReadRequest(connection_.inbox().front()).op == Op::kDelete ? 1 : kLimitedCommandRequests;
+}
+
+void Pipeline::Report(std::string_view replies) {
+  AuditReplies(connection_, authentication_.caller(), replies);
+  if (!pass_.counts()) return;
+  pass_.SetUser(authentication_.caller().user.name);
+  MeterReplies(connection_, pass_, service_.executor.NowExact(), replies);
+}
+
 void Pipeline::Reply(int64_t zxid) {
   const int32_t xid = ReadRequest(connection_.inbox().front()).xid;
   const size_t begin = connection_.output().size();
   WriteReply(JuteWriter(&connection_.output()),
              {xid, zxid, std::exchange(answer_.error, Error::kOk)}, answer_.body);
-  AuditReplies(connection_, authentication_.caller(),
-               std::string_view(connection_.output()).substr(begin));
+  Report(std::string_view(connection_.output()).substr(begin));
   Recycle(answer_.body);
   if (zxid != 0) connection_.facts().last_zxid = zxid;
   connection_.Answered(1);
@@ -162,7 +200,7 @@ bool Pipeline::ProposeWrites() {
   closing_ = false;
   replica::Replica& replica = service_.copy.replica;
   const bool full = replica.DisksAreFull();
-  const size_t most = borrows_ids() ? 1 : kCommandRequests;
+  const size_t most = borrows_ids() ? 1 : MostWritesOfCommand();
   for (JuteReader r(frames); !closing_ && writing_ < most && size < kCommandBytes;) {
     const Request request = ReadRequest(r.String());
     if (!r.ok() || !IsWrite(request.op) || (full && AddsData(request))) break;
@@ -207,7 +245,7 @@ bool Pipeline::ProposeWrites() {
 // This runs right after the entry, so its events are in the output, and no later ones.
 void Pipeline::OnWritten(const Result<std::string>& replies) {
   if (!replies.ok()) return connection_.Fail();
-  AuditReplies(connection_, authentication_.caller(), *replies);
+  Report(*replies);
   connection_.output().append(*replies);
   connection_.facts().last_zxid = service_.copy.machine.zxid();
   size_t answered = 0;  // the others go into the next command

@@ -11,9 +11,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "src/services/frontend/sliced_work.h"
+#include "src/services/frontend/traffic/pass.h"
 #include "src/services/zookeeper/api/authentication.h"
 #include "src/services/zookeeper/api/connection.h"
 #include "src/services/zookeeper/api/reads.h"
@@ -46,6 +48,11 @@ class Pipeline final : public Conversation,
 
   // Answers the first request, or begins to wait for something. False: there is no room for it now.
   bool Serve(const Request& request);
+  // Pays for the first request. False: it waits for its user's limit.
+  bool MayBegin(const Request& request);
+  size_t MostWritesOfCommand() const;
+  // Tells the audit log and the meter of the first requests.
+  void Report(std::string_view replies);
   bool ProposeWrites();
   // Whether a write must first read ACLs: see sasl_super.h.
   bool borrows_ids() const {
@@ -84,6 +91,9 @@ class Pipeline final : public Conversation,
   Session session_;
   WatchTable::Set watches_;
   const std::string certificate_ = connection_.stream().PeerCommonName();
+  traffic::Pass pass_{service_.executor.loop(), service_.options.meter};
+  uint64_t paid_frames_ = 0;
+  std::optional<traffic::Meter::Ownership> ownership_;  // of its session, while somebody watches
   Head head_ = Head::kNew;
   uint64_t fresh_frames_;     // this many had arrived when the last round began
   size_t writing_ = 0;        // frames in the command

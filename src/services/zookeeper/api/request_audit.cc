@@ -62,6 +62,24 @@ Error ErrorInMulti(Op op, JuteReader results) {
   }
 }
 
+AuditedOp RowOf(Op op) {
+  const auto found = std::ranges::find(kAuditedOps, op, &AuditedOp::op);
+  return found != kAuditedOps.end() ? *found : AuditedOp{op, "unknown", false};
+}
+
+// `visit` gets each request that `replies` answers, its error, and the size of its reply.
+void ForEachAnswered(Connection& connection, std::string_view replies, auto visit) {
+  for (JuteReader requests(connection.inbox().frames()), all(replies); !all.rest().empty();) {
+    const Request request = ReadRequest(requests.String());
+    const std::string_view bytes = all.String();
+    JuteReader reply(bytes);
+    Error error = ReadReplyHeader(reply).error;
+    if (error == Error::kOk && (request.op == Op::kMulti || request.op == Op::kMultiRead))
+      error = ErrorInMulti(request.op, reply);
+    visit(request, error, bytes.size());
+  }
+}
+
 std::string DetailsOf(const Request& request) {
   JuteReader r(request.body);
   std::vector<std::string> items;
@@ -101,8 +119,7 @@ void AuditRequest(Connection& connection, const Caller& caller, const Request& r
   if (error == Error::kNoAuth || error == Error::kAuthFailed || error == Error::kSaslRequired)
     kind = audit::Kind::kRefusal;
   if (!audit::Wants(kind)) return;
-  const auto found = std::ranges::find(kAuditedOps, op, &AuditedOp::op);
-  const AuditedOp row = found != kAuditedOps.end() ? *found : AuditedOp{op, "unknown", false};
+  const AuditedOp row = RowOf(op);
   std::vector<std::string> users;
   for (const Identity& identity : caller.identities) {
     if (identity.scheme != "ip" && identity.scheme != "x509")
@@ -120,14 +137,31 @@ void AuditRequest(Connection& connection, const Caller& caller, const Request& r
 
 void AuditReplies(Connection& connection, const Caller& caller, std::string_view replies) {
   if (!audit::Wants(audit::Kind::kRefusal)) return;
-  for (JuteReader requests(connection.inbox().frames()), all(replies); !all.rest().empty();) {
-    const Request request = ReadRequest(requests.String());
-    JuteReader reply(all.String());
-    Error error = ReadReplyHeader(reply).error;
-    if (error == Error::kOk && (request.op == Op::kMulti || request.op == Op::kMultiRead))
-      error = ErrorInMulti(request.op, reply);
+  ForEachAnswered(connection, replies, [&](const Request& request, Error error, size_t) {
     AuditRequest(connection, caller, request, error);
-  }
+  });
+}
+
+void MeterReplies(Connection& connection, traffic::Pass& pass, env::Time now,
+                  std::string_view replies) {
+  uint64_t unpaid = 0;  // the first has paid before it began
+  ForEachAnswered(connection, replies, [&](const Request& request, Error error, size_t sent) {
+    pass.Pay({std::exchange(unpaid, 1), request.body.size() + sent});
+    if (!pass.watched()) return;
+    const AuditedOp row = RowOf(request.op);
+    const std::string_view path = row.has_path ? JuteReader(request.body).String() : "/";
+    const bool failed =
+        error != Error::kOk && (request.op != Op::kExists || error != Error::kNoNode);
+    pass.Record({.service = traffic::Service::kZooKeeper,
+                 .call = row.name,
+                 .client = connection.peer(),
+                 .target = path.substr(0, path.find('/', 1)),
+                 .key = path,
+                 .error = failed ? "error " + std::to_string(static_cast<int>(error)) : "",
+                 .received = request.body.size(),
+                 .sent = sent,
+                 .took = (now - connection.inbox().arrival()).count()});
+  });
 }
 
 }  // namespace cairn::zookeeper

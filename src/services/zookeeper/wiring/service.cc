@@ -173,6 +173,7 @@ Status Ports::Open(const ZooKeeperConfig& settings, const frontend::Process& pro
   limits.max_connections = std::min(limits.max_connections, budget.connections - for_pages);
   // A client with the largest requests and replies must fit.
   limits.memory_bytes = std::max(budget.client_bytes, 8 * limits.max_frame_bytes);
+  limits.meter = &process.meter;
   limits.memory = budget.pool->Add("zookeeper", limits.memory_bytes);
 
   const int64_t quota = process.config.quota_backend_bytes;

@@ -3,6 +3,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/services/etcd/state/answer.h"
 #include "src/store/auth/closing.h"
+#include "src/store/auth/limit_records.h"
 #include "src/store/auth/own_password.h"
 #include "src/store/auth/rights.h"
 #include "src/store/auth/signed_on.h"
@@ -17,10 +18,6 @@ Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUse
   if (!r.password().empty()) return command::Malformed();
   const bool no_password = r.options().no_password();
   return directory.AddUser(txn, r.name(), no_password ? "" : r.hashedpassword(), no_password);
-}
-
-Status Do(Directory& directory, mvcc::WriteTxn& txn, const etcdserverpb::AuthUserDeleteRequest& r) {
-  return directory.DeleteUser(txn, r.name());
 }
 
 Status Do(Directory& directory, mvcc::WriteTxn& txn,
@@ -67,6 +64,19 @@ Status ParseAndDo(Directory& directory, apply::Context& context, std::string_vie
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
     return command::Malformed();
   return Do(directory, context.txn(), request);
+}
+
+Status DeleteUser(Directory& directory, apply::Context& context, std::string_view body) {
+  etcdserverpb::AuthUserDeleteRequest request;
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())))
+    return command::Malformed();
+  if (Status s = directory.DeleteUser(context.txn(), request.name()); !s.ok()) return s;
+  auth::SaveLimit(context.store(), context.txn(), request.name(), {});
+  return OkStatus();
+}
+
+Status SetLimit(Directory& directory, apply::Context& context, std::string_view body) {
+  return auth::ApplyLimit(directory, context.store(), context.txn(), body);
 }
 
 Status Enable(Directory& directory, apply::Context& context, std::string_view secret) {
@@ -129,7 +139,7 @@ Change ChangeOf(command::Kind kind) {
     case command::Kind::kUserAdd:
       return ParseAndDo<etcdserverpb::AuthUserAddRequest>;
     case command::Kind::kUserDelete:
-      return ParseAndDo<etcdserverpb::AuthUserDeleteRequest>;
+      return DeleteUser;
     case command::Kind::kUserChangePassword:
       return ParseAndDo<etcdserverpb::AuthUserChangePasswordRequest>;
     case command::Kind::kUserGrantRole:
@@ -146,6 +156,7 @@ Change ChangeOf(command::Kind kind) {
       return ParseAndDo<etcdserverpb::AuthRoleRevokePermissionRequest>;
     default:
       if (kind == auth::kOwnPassword) return ChangeOwnPassword;
+      if (kind == auth::kSetLimit) return SetLimit;
       return kind == auth::kEndSignOns ? EndSignOns : nullptr;
   }
 }
