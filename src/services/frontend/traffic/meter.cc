@@ -71,21 +71,21 @@ void Meter::SetLimits(const Limits& limits) {
   limits_hash_ = hash;
 }
 
-Result<std::string> Meter::AnswerGateway(std::string_view bytes, env::Time now,
+Result<std::string> Meter::AnswerGateway(std::string_view report, env::Time now,
                                          int64_t unix_nanos) {
-  const auto report = codec::Parse<GatewayReport>(bytes);
-  if (!report) return Status(StatusCode::kInvalidArgument, "the gateway's report is malformed");
-  for (WireReader events(report->events); !events.done();) {
+  const auto parsed = codec::Parse<GatewayReport>(report);
+  if (!parsed) return Status(StatusCode::kInvalidArgument, "the gateway's report is malformed");
+  for (WireReader events(parsed->events); !events.done();) {
     Event event;
     codec::Read(events, event);
     if (!events.ok()) break;
     Record(event, unix_nanos);
   }
-  if (report->lost_events > 0) watches_.Lock()->NoteGap();
+  if (parsed->lost_events > 0) watches_.Lock()->NoteGap();
   const auto all = allowances();
-  all->AddSpending(report->spending, /*own=*/true, now);
+  all->AddSpending(parsed->spending, /*own=*/true, now);
   GatewayOrders orders{watched(), all->Positions(now)};
-  if (report->limits_hash != limits_hash_) orders.limits = all->limits();
+  if (parsed->limits_hash != limits_hash_) orders.limits = all->limits();
   return codec::Encode(orders);
 }
 

@@ -89,7 +89,7 @@ void LinkTraffic::OnAnswer(const wire::Frame& frame) {
 // A request that finds no room still counts, but without its time.
 void LinkTraffic::Remember(Kind kind, uint64_t number, Open open) {
   const bool full = open_.size() >= kMostRemembered;
-  open_.try_emplace({kind, number}, std::move(open));
+  open_.emplace(std::pair(kind, number), std::move(open));
   if (full) End(kind, number, number);
 }
 
