@@ -15,7 +15,7 @@ GATEWAY = ROOT / "src/services/etcd/json/json_gateway.cc"
 ZOO_CFG = ROOT / "src/services/zookeeper/config/zoo_cfg.cc"
 CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\w/]+)", (?:Permission::)?k(\w+), (\w+)')
 # Those of frontend/permissions.h: the level, and what the handler checks.
-DEPENDING = {"OwnerOrRoot": ("user", "for the caller itself, unless it is root"),
+DEPENDING = {"OwnerOrRoot": ("user", "only about the caller; root may name anybody"),
              "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate"),
              "WithSecretOfLeave": ("anybody", "with the secret that a leaving member has announced")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}

@@ -1,4 +1,4 @@
-// What a reader asks for and sees, in words and in JSON. The commands and the console share these.
+// The commands and the console use these to parse filters, and to format findings as text or JSON.
 #pragma once
 
 #include <functional>

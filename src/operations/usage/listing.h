@@ -1,4 +1,4 @@
-// Chooses, adds up and orders rows, for the command, the console and the metrics.
+// Filters, sums and sorts the rows of usage. The command, the console and the metrics all use it.
 #pragma once
 
 #include <string>

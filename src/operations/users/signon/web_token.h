@@ -54,7 +54,7 @@ class KeySet {
 Result<auth::SignOn> ReadClaims(const WebToken& token, const ProviderSettings& provider,
                                 int64_t now);
 
-// PermissionDenied, for a result of ReadClaims that gives no role. It shows what the token has.
+// Returns the error for a token that gives no role. Its text lists the token's groups or claims.
 Status NoRole(const WebToken& token, const ProviderSettings& provider, const auth::SignOn& sign_on);
 
 inline Status BadToken(const std::string& why) {

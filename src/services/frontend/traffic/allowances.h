@@ -67,7 +67,7 @@ class Allowances {
   // For work that is done already, or that must not wait. False: the user has no limit.
   bool Charge(std::string_view user, Cost cost, env::Time now);
 
-  // Everything since the last call, for the other members.
+  // Returns the spending since the last call. The caller sends it to the other members.
   Spending TakeSpending();
   // `own`: it comes from a gateway that only this member hears, so TakeSpending passes it on.
   void AddSpending(const Spending& spending, bool own, env::Time now);
