@@ -83,7 +83,7 @@ env::Routine<> ListBuckets(Call& call) {
   xml.Close();
   if (truncated) xml.Text("ContinuationToken", last);
   if (prefix) xml.Text("Prefix", *prefix);
-  call.ReplyXml(xml);
+  call.ReplyXml(xml, call.Fields().Add(kRegionHeader, region));
 }
 
 // This ignores x-amz-object-ownership. The bucket's account owns every object anyway, and programs
@@ -108,7 +108,7 @@ env::Routine<> CreateBucket(Call& call) {
 
 env::Routine<> HeadBucket(Call& call) {
   const catalogpb::ReadReply reply = co_await ReadBucket(call);
-  http::AnswerFields& fields = call.Fields().Add("x-amz-bucket-region", call.context().region());
+  http::AnswerFields& fields = call.Fields().Add(kRegionHeader, call.context().region());
   if (const auto& imported = reply.buckets(0).imported(); !imported.source().empty()) {
     fields.Add(kImportSource, imported.source());
     fields.Add(kImportFinished, imported.running() ? "false" : "true");

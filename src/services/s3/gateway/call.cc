@@ -30,6 +30,21 @@ auto MoveInto(const env::Future<Reply>& future) {
   return [set = future.Setter()](Reply& reply) { set(std::move(reply)); };
 }
 
+// Clients that have no region begin with one of these two calls, and sign it for any.
+bool AsksForRegion(const Request& request) {
+  Operation operation{};
+  return request.key.empty() && !Dispatch(request, &operation) &&
+         (operation == OperationNamed("GetBucketLocation") ||
+          operation == OperationNamed("ListBuckets"));
+}
+
+// Other clients find the region in the refusal of a wrong one, or of a HEAD without a signature. A
+// 404 must not name it, because they would conclude that the bucket exists.
+bool TellsRegion(ErrorCode code) {
+  return HttpStatusOf(code) == 403 || code == ErrorCode::kAuthorizationHeaderMalformed ||
+         code == ErrorCode::kAuthorizationQueryParametersError;
+}
+
 void RunOperation(Call& call) {
   const auto& handler = RowOf(call.operation()).handler;
   if (const auto* plain = std::get_if<void (*)(Call&)>(&handler)) return (*plain)(call);
@@ -87,6 +102,7 @@ void Call::Begin() {
     return credentials_.form == Credentials::Form::kNone && for_bucket ? BeginAnonymous()
                                                                        : Fail(*error);
   }
+  credentials_.any_region = !context_.options.region.empty() && AsksForRegion(request_);
   Authenticate([this] {
     if (request_.bucket != "_cairn") {
       if (Choose()) ScreenCall(*this, /*anonymous=*/false, [this] { RunOperation(*this); });
@@ -355,7 +371,11 @@ void Call::Commit(catalogpb::Write write, std::shared_ptr<objects::Upload> uploa
 http::AnswerFields& Call::Fields() {
   http::AnswerFields& fields = BeginFields(context_, id_);
   for (const auto& [name, value] : cors_fields_) fields.Add(name, value);
-  return fields;
+  // Also without an Origin, or a cache would give this answer to a page that needs the fields of CORS.
+  return fields.Add("Vary",
+                    request_.raw.method == "OPTIONS"
+                        ? "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"
+                        : "Origin");
 }
 
 void Call::Reply(int status, const http::AnswerFields& fields, std::string_view body) {
@@ -371,6 +391,7 @@ void Call::ReplyXml(XmlWriter& xml, http::AnswerFields& fields) {
 void Call::Fail(const Error& error, http::AnswerFields& fields) {
   audited_.error = NameOf(error.code);
   if (error.code == ErrorCode::kInternalError) Log("an S3 request has failed", error);
+  if (TellsRegion(error.code)) fields.Add(kRegionHeader, context_.region());
   Reply(HttpStatusOf(error.code), fields.Add("Content-Type", "application/xml"),
         for_sts_ ? StsErrorDocument(error, id_) : ErrorDocument(error, request_.raw_path, id_));
 }

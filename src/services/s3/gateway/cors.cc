@@ -128,8 +128,6 @@ void ApplyCors(Call& call, absl::AnyInvocable<void(NamedValues)> then) {
       return call.Fail(ErrorCode::kAccessForbidden,
                        "no CORS rule of the bucket allows this origin, method and headers");
     }
-    fields.emplace_back("Vary",
-                        "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
     then(std::move(fields));
   });
 }

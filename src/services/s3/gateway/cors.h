@@ -7,7 +7,7 @@
 
 namespace cairn::s3 {
 
-// For OPTIONS, and for a request with Origin. `then` gets the fields that the answer must have. An
+// For OPTIONS, and for a request with Origin. `then` gets the fields that allow it, if any. An
 // OPTIONS that no rule allows fails instead.
 void ApplyCors(Call& call, absl::AnyInvocable<void(NamedValues)> then);
 

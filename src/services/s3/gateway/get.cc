@@ -23,14 +23,15 @@ namespace {
 // The stored headers that a parameter may replace. Some clients know only HTTP's usual spelling.
 struct ContentHeader {
   std::string_view stored, spelled, parameter;
+  bool for_caches = false;  // a 304 must repeat it (RFC 9110, 15.4.5)
 };
 constexpr std::array<ContentHeader, 6> kContentHeaders = {{
     {"content-type", "Content-Type", "response-content-type"},
     {"content-encoding", "Content-Encoding", "response-content-encoding"},
     {"content-language", "Content-Language", "response-content-language"},
     {"content-disposition", "Content-Disposition", "response-content-disposition"},
-    {"cache-control", "Cache-Control", "response-cache-control"},
-    {"expires", "Expires", "response-expires"},
+    {"cache-control", "Cache-Control", "response-cache-control", true},
+    {"expires", "Expires", "response-expires", true},
 }};
 
 // The page of the buckets has this origin too, so a browser must give a stored page another one. It
@@ -43,13 +44,19 @@ void AddSandbox(std::string_view content_type, http::AnswerFields& fields) {
   }
 }
 
+std::optional<std::string_view> ContentValue(const ContentHeader& known, const Request& request,
+                                             const StoredHeaders& stored) {
+  if (const auto value = request.Query(known.parameter)) return value;
+  for (const catalogpb::Header& header : stored) {
+    if (header.name() == known.stored) return header.value();
+  }
+  return std::nullopt;
+}
+
 void AddStoredHeaders(const Request& request, const StoredHeaders& stored,
                       http::AnswerFields& fields) {
   for (const ContentHeader& known : kContentHeaders) {
-    std::optional<std::string_view> value = request.Query(known.parameter);
-    for (const catalogpb::Header& header : stored) {
-      if (!value && header.name() == known.stored) value = header.value();
-    }
+    std::optional<std::string_view> value = ContentValue(known, request, stored);
     if (!value && known.stored == "content-type") value = "binary/octet-stream";
     if (value) fields.Add(known.spelled, *value);
     if (known.stored == "content-type") AddSandbox(*value, fields);
@@ -64,6 +71,15 @@ http::AnswerFields& VersionFields(Call& call, const catalogpb::ReadReply& found)
   AddVersionFields(found.object(), found.versioned(), fields);
   AddEncryptionField(found.object(), fields);
   return fields.Add("Last-Modified", HttpTime(found.object().modified() / 1000));
+}
+
+void AnswerNotModified(Call& call, const catalogpb::ReadReply& found) {
+  http::AnswerFields& fields = VersionFields(call, found);
+  for (const ContentHeader& known : kContentHeaders) {
+    const auto value = ContentValue(known, call.request(), found.headers());
+    if (value && known.for_caches) fields.Add(known.spelled, *value);
+  }
+  call.Reply(304, fields);
 }
 
 // `partial`: a range or a part was asked for.
@@ -195,7 +211,7 @@ void AnswerFound(Call& call, catalogpb::ReadReply& found, bool ranged, bool part
   const catalogpb::Object& object = found.object();
   const Verdict verdict = JudgeRead(call.request(), kReadConditions, object);
   if (verdict == Verdict::kFails) return call.Fail(catalogpb::PRECONDITION_FAILED);
-  if (verdict == Verdict::kNotModified) return call.Reply(304, VersionFields(call, found));
+  if (verdict == Verdict::kNotModified) return AnswerNotModified(call, found);
   if (ranged && !RangeApplies(call.request(), object)) return FindObject(call, std::nullopt, 0);
   if (found.outcome() == catalogpb::INVALID_RANGE) {
     return call.Fail(ErrorOfOutcome(found.outcome()),

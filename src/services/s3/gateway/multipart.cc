@@ -14,6 +14,7 @@
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/forwarding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -228,10 +229,10 @@ MaybeError JoinParts(const Completing& order, const catalogpb::ReadReply& stored
 
 void AnswerCompleted(Call& call, const catalogpb::Object& object, const catalogpb::Expiry& expiry) {
   const Request& request = call.request();
-  std::string location = request.raw.encrypted ? "https://" : "http://";
-  location.append(request.Header("host").value_or("")).append(request.raw_path);
   XmlWriter xml("CompleteMultipartUploadResult");
-  xml.Text("Location", location).Text("Bucket", request.bucket).Text("Key", request.key);
+  xml.Text("Location", UrlOfClient(request))
+      .Text("Bucket", request.bucket)
+      .Text("Key", request.key);
   xml.Text("ETag", QuotedEtag(object.etag()));
   AddChecksumValueAndType(object, xml);
   http::AnswerFields& fields = call.Fields();

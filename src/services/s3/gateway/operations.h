@@ -36,6 +36,8 @@ bool RedirectToPage(Call& call);
 // post.cc
 bool IsForm(const Request& request);
 
+inline constexpr std::string_view kRegionHeader = "x-amz-bucket-region";
+
 // How often an operation reads and writes before it gives up, if the outcome is CHANGED.
 inline constexpr int kMaxAttempts = 4;
 

@@ -1,7 +1,5 @@
 // PostObject: an upload from a browser's form. Its fields come first, and carry the signature. The
 // file then takes the way of a PUT.
-#include <absl/strings/str_replace.h>
-
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -13,6 +11,7 @@
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/form.h"
+#include "src/services/s3/protocol/forwarding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/names.h"
 
@@ -31,10 +30,8 @@ MaybeError DescribeForm(const Request& request, catalogpb::Put* put) {
 
 class FormReceiver final : public Progress {
  public:
-  FormReceiver(Call& call, std::string_view boundary) : call_(call), decoder_(boundary) {
-    const Request& request = call.request();
-    location_.append(request.raw.encrypted ? "https://" : "http://");
-    location_.append(request.Header("host").value_or("")).append(request.raw_path);
+  FormReceiver(Call& call, std::string_view boundary)
+      : call_(call), decoder_(boundary), location_(UrlOfClient(call.request())) {
     if (!location_.ends_with('/')) location_ += '/';
   }
 
@@ -54,6 +51,7 @@ class FormReceiver final : public Progress {
   void OnFields() {
     call_.exchange().PauseBody();
     NamedValues fields = decoder_.TakeFields();
+    if (auto error = InsertFileName(decoder_.file_name(), &fields)) return call_.Fail(*error);
     const std::string& bucket = call_.request().bucket;
     if (FindValue(fields, "bucket").value_or(bucket) != bucket) {
       return call_.Fail(ErrorCode::kAccessDenied, "the form is for another bucket");
@@ -62,10 +60,6 @@ class FormReceiver final : public Progress {
     const auto field = std::ranges::find(fields, "key", &NamedValues::value_type::first);
     if (field == fields.end()) {
       return call_.Fail(ErrorCode::kInvalidArgument, "the form needs a field key before its file");
-    }
-    // A longer one is refused anyway, and could grow to megabytes.
-    if (field->second.size() <= kMaxKeyBytes) {
-      absl::StrReplaceAll({{"${filename}", decoder_.file_name()}}, &field->second);
     }
     std::string key = field->second;
     if (auto error = CheckKey(key)) return call_.Fail(*error);
@@ -114,11 +108,13 @@ class FormReceiver final : public Progress {
     std::string redirect(request.Header("success_action_redirect")
                              .value_or(request.Header("redirect").value_or("")));
     if (redirect.starts_with("http://") || redirect.starts_with("https://")) {
+      const std::string fragment = redirect.substr(std::min(redirect.find('#'), redirect.size()));
+      redirect.resize(redirect.size() - fragment.size());
       redirect.append(redirect.find('?') == std::string::npos ? "?" : "&");
       redirect.append("bucket=").append(request.bucket);
       redirect.append("&key=").append(PercentEncoded(request.key, UrlPart::kQuery));
       redirect.append("&etag=").append(PercentEncoded(etag, UrlPart::kQuery));
-      return call_.Reply(303, fields.Add("Location", redirect));
+      return call_.Reply(303, fields.Add("Location", redirect + fragment));
     }
     location_ += PercentEncoded(request.key, UrlPart::kPath);
     fields.Add("Location", location_);

@@ -1,5 +1,6 @@
 #include "src/services/s3/link/gateway_link.h"
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
 #include <algorithm>
@@ -180,7 +181,7 @@ env::Duration LinkToS3::PauseAfterRound() {
   return std::max(half, retry_after_) + env::Duration(static_cast<int64_t>(jitter));
 }
 
-// A foreign store may correct the request: its region, its address, its time or its key.
+// Any store may correct the request's region, and a foreign one also its address, time or key.
 Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const RequestBody& body) {
   retry_after_ = {};
   Result<Route> route = RouteOf(request.path);
@@ -190,12 +191,13 @@ Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const Reque
     if (!key.ok()) return key.status();
     const bool doubted = in_doubt_;
     Result<ClientAnswer> answer = Exchange(request, body, *route, *key);
-    if (options_.foreign && answer.ok() && answer->status >= 300 &&
-        corrections < kMostCorrections) {
-      if (MaybeAdoptRegion(*answer)) {
-        route = RouteOf(request.path);
-        continue;
-      }
+    const bool may_correct = answer.ok() && answer->status >= 300 && corrections < kMostCorrections;
+    if (may_correct && MaybeAdoptRegion(*answer)) {
+      in_doubt_ = doubted;
+      route = RouteOf(request.path);
+      continue;
+    }
+    if (may_correct && options_.foreign) {
       if (MaybeFollow(*answer, &route) || MaybeAdoptTime(*answer)) continue;
       if (RefusesKey(*answer) && !std::exchange(forgot_key, true) && keys_->MaybeForget()) continue;
     }
@@ -249,9 +251,8 @@ bool LinkToS3::MaybeAdoptRegion(const ClientAnswer& answer) {
   const XmlElement error = ErrorIn(answer);
   const std::string region(
       answer.Header("x-amz-bucket-region").value_or(error.TextOf("Region").value_or("")));
-  if (region.empty() ||
-      region.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
-    return false;
+  const auto in_name = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
+  if (region.empty() || !std::ranges::all_of(region, in_name)) return false;
   bool changed = std::exchange(region_, region) != region;
   for (client::WebUrl& endpoint : endpoints_) {
     const auto amazon = AmazonHost::Of(endpoint.server.host);

@@ -21,7 +21,7 @@ function send(method, url, { body, headers = {}, onProgress } = {}) {
     request.onload = () => {
       const answer = request.responseText.startsWith("<?xml") ? request.responseXML : null;
       clockErrorMs = Date.parse(request.getResponseHeader("date")) - Date.now() || 0;
-      key.region = (request.status === 400 && text(answer, "Region")) || key.region;
+      key.region = request.getResponseHeader("x-amz-bucket-region") ?? key.region;
       if (request.status < 300) return resolve(answer);
       const message = text(answer, "Message") ?? `the gateway answers with status ${request.status}`;
       reject(Object.assign(new Error(message), { code: text(answer, "Code") }));
@@ -38,8 +38,8 @@ export async function buckets() {
 
 export async function logIn(id, secret) {
   Object.assign(key, { id, secret });
-  // Refusals tell the gateway's time, and then its region.
-  await buckets().catch(buckets).catch(buckets);
+  // The first answer tells the gateway's time and region, even if it is a refusal.
+  await buckets().catch(buckets);
 }
 
 // One page of a folder. Entries have a `path`, which begins with the bucket. Objects also have `bytes`.

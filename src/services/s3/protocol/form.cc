@@ -1,6 +1,7 @@
 #include "src/services/s3/protocol/form.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 
@@ -16,15 +17,26 @@ constexpr size_t kMaxBoundaryBytes = 70;
 
 std::string InLowerCase(std::string_view text) { return absl::AsciiStrToLower(std::string(text)); }
 
-// For a header's value such as `form-data; name="key"`. Browsers write a quote in a name as %22.
+// Up to the closing quote. Browsers write a quote as %22, but libraries put a backslash before it.
+// Any other backslash may be part of a path on Windows.
+std::string TakeQuotedText(std::string_view& rest) {
+  std::string text;
+  for (; !rest.empty() && !rest.starts_with('"'); rest.remove_prefix(1)) {
+    if (rest.starts_with(R"(\")") || rest.starts_with(R"(\\)")) rest.remove_prefix(1);
+    text += rest.front();
+  }
+  return text;
+}
+
+// For a header's value such as `form-data; name="key"`.
 std::optional<std::string> ParameterOf(std::string_view value, std::string_view wanted) {
   TakeUntil(';', value);
   while (!value.empty()) {
     const std::string name = InLowerCase(Trim(TakeUntil('=', value)));
     const bool quoted = value.starts_with('"');
     if (quoted) value.remove_prefix(1);
-    const std::string_view text = quoted ? TakeUntil('"', value) : Trim(TakeUntil(';', value));
-    if (name == wanted) return std::string(text);
+    std::string text = quoted ? TakeQuotedText(value) : std::string(Trim(TakeUntil(';', value)));
+    if (name == wanted) return text;
     if (quoted) TakeUntil(';', value);
   }
   return std::nullopt;
@@ -36,6 +48,17 @@ std::string_view DispositionIn(std::string_view head) {
     if (InLowerCase(TakeUntil(':', line)) == "content-disposition") return Trim(line);
   }
   return {};
+}
+
+// .NET and some others give a name beyond ASCII only as filename*=utf-8'LANGUAGE'NAME (RFC 8187).
+std::string FilePathIn(std::string_view disposition) {
+  const std::string extended = ParameterOf(disposition, "filename*").value_or("");
+  std::string_view rest = extended;
+  if (InLowerCase(TakeUntil('\'', rest)) == "utf-8") {
+    TakeUntil('\'', rest);
+    if (auto path = PercentDecoded(rest, UrlPart::kPath)) return *std::move(path);
+  }
+  return ParameterOf(disposition, "filename").value_or("");
 }
 
 Error BadForm(std::string why) { return {ErrorCode::kMalformedPOSTRequest, std::move(why)}; }
@@ -89,7 +112,7 @@ MaybeError FormDecoder::ReadPartHead(std::string_view head) {
   if (FindValue(fields_, name)) return BadForm("the form has the field " + Quoted(name) + " twice");
   at_file_ = name == "file";
   if (at_file_) {
-    const std::string path = ParameterOf(disposition, "filename").value_or("");
+    const std::string path = FilePathIn(disposition);
     file_name_ = path.substr(path.find_last_of("/\\") + 1);
   } else {
     fields_.emplace_back(name, "");
@@ -114,6 +137,21 @@ bool FormDecoder::FeedFile(std::string_view piece,
   }
   content(text.substr(0, text.size() - kept_.size()));
   return false;
+}
+
+MaybeError InsertFileName(const std::string& file_name, NamedValues* fields) {
+  size_t added = 0;
+  for (auto& [name, value] : *fields) {
+    // A short form could otherwise grow to megabytes, before any signature is checked.
+    for (size_t at = value.find(kFileNameVariable); at != std::string::npos;
+         at = value.find(kFileNameVariable, at + 1)) {
+      added += file_name.size();
+    }
+    if (added > kMaxFormBytes)
+      return BadForm("with the file's name, " + Quoted(name) + " is too long");
+    absl::StrReplaceAll({{std::string(kFileNameVariable), file_name}}, &value);
+  }
+  return {};
 }
 
 }  // namespace cairn::s3

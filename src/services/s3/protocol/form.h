@@ -44,6 +44,10 @@ class FormDecoder {
   bool at_file_ = false;
 };
 
+// Replaces this in every field. Do that first, so that all checks judge what is stored.
+inline constexpr std::string_view kFileNameVariable = "${filename}";
+MaybeError InsertFileName(const std::string& file_name, NamedValues* fields);
+
 struct SizeRange {
   uint64_t least = 0;
   uint64_t most = UINT64_MAX;

@@ -44,6 +44,41 @@ TEST(Form, RefusesBadFields) {
   EXPECT_FALSE(BoundaryOf("text/plain; boundary=a"));
 }
 
+TEST(Form, AFileIsNamedAsLibrariesWriteIt) {
+  for (const auto& [parameters, name] :
+       NamedValues{{R"(filename="a \"b\".txt")", R"(a "b".txt)"},
+                   {R"(filename="C:\\a\\b.txt")", "b.txt"},
+                   {R"(filename="=?utf-8?B?w6Q=?="; filename*=UTF-8''%C3%A4+1)", "ä+1"},
+                   {"filename*=utf-8'en'..%2Fa", "a"},
+                   {"filename=a; filename*=iso-8859-1''%E4", "a"}}) {
+    FormDecoder decoder("b");
+    ASSERT_FALSE(decoder.FeedFields(FormPart(parameters + "; name=file", "")));
+    EXPECT_EQ(decoder.file_name(), name);
+  }
+}
+
+TEST(Form, TheFilesNameGoesIntoEachFieldOnce) {
+  NamedValues fields = {{"key", "${filename}/${filename}"}, {"x-amz-meta-a", "<${filename}>"}};
+  ASSERT_FALSE(InsertFileName("a${filename}", &fields));
+  EXPECT_EQ(fields, (NamedValues{{"key", "a${filename}/a${filename}"},
+                                 {"x-amz-meta-a", "<a${filename}>"}}));
+  EXPECT_TRUE(InsertFileName(std::string(11'000, 'a'), &fields));
+}
+
+TEST(Form, APolicyEndsInAnyZoneAndHasEachNameOnce) {
+  const auto judged = [](const std::string& members, int64_t now) {
+    SizeRange sizes;
+    const MaybeError error = CheckFormPolicy(
+        {{"policy", Base64(R"({"conditions": [{"a:{\"": ""}], )" + members + "}")}}, now, &sizes);
+    return error ? NameOf(error->code) : "";
+  };
+  const std::string end = R"("expiration": "1970-01-01T02:00:09.123456+02:00")";
+  EXPECT_EQ(judged(end, 9), "");
+  EXPECT_EQ(judged(end, 10), "AccessDenied");
+  EXPECT_EQ(judged(end + R"(, "conditions": [])", 9), "InvalidPolicyDocument");
+  EXPECT_EQ(judged(R"("expiration": "infinite-future")", 9), "InvalidPolicyDocument");
+}
+
 TEST(Form, PolicyJudgesEachField) {
   SizeRange sizes;
   const auto judged = [&](const std::string& conditions, NamedValues fields, int64_t now = 0) {
@@ -62,6 +97,9 @@ TEST(Form, PolicyJudgesEachField) {
   EXPECT_EQ(judged(R"({"key": "a"})", {{"key", "ab"}}), "AccessDenied");
   EXPECT_EQ(judged("{}", {}), "InvalidPolicyDocument");
   EXPECT_EQ(judged(R"(["content-length-range", -1, 5])", {}), "InvalidPolicyDocument");
+  EXPECT_EQ(judged(R"(["content-length-range", 0, 18446744073709551615])", {}), "");
+  EXPECT_EQ(judged(R"(["content-length-range", 0.5, 1.05e1])", {}), "");
+  EXPECT_EQ(std::pair(sizes.least, sizes.most), std::pair(uint64_t{1}, uint64_t{10}));
   EXPECT_EQ(judged(R"(["content-length-range", 1, "5"])", {}), "");
   EXPECT_EQ(std::pair(sizes.least, sizes.most), std::pair(uint64_t{1}, uint64_t{5}));
 }

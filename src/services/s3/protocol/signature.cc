@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <span>
 
 #include "src/base/hex.h"
 #include "src/base/quoted.h"
 #include "src/services/s3/protocol/canonical.h"
 #include "src/services/s3/protocol/encoding.h"
+#include "src/services/s3/protocol/forwarding.h"
 #include "src/services/s3/protocol/limits.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -35,6 +37,13 @@ constexpr auto kSignedByVersion2 = std::to_array<std::string_view>({
 constexpr std::string_view kWrongSignature =
     "the signature is not that of this request; check the secret key, and that no proxy changes "
     "the method, the path or a signed header such as Host";
+
+std::string WhyNotSigned(const Request& request, const Credentials& credentials) {
+  std::string why(kWrongSignature);
+  const std::string_view lost = FindLostHeader(request, credentials.signed_headers);
+  if (!lost.empty()) why += "; the signed header " + Quoted(lost) + " has not arrived";
+  return why;
+}
 
 MaybeError CheckTime(const Credentials& credentials, int64_t now) {
   if (credentials.form == Credentials::Form::kHeader ||
@@ -67,7 +76,7 @@ MaybeError CheckAllSigned(const Request& request, const Credentials& credentials
   for (const http::Field& header : request.raw.fields) {
     // The payload's hash has a line of its own.
     const bool acts = header.name.starts_with("x-amz-") || header.name.starts_with("x-cairn-");
-    if (!acts || header.name == kPayloadHeader) continue;
+    if (!acts || header.name == kPayloadHeader || header.name == kCloudFrontHeader) continue;
     if (MaybeError error = CheckSigned(header.name, credentials)) return error;
   }
   return CheckSigned("host", credentials);
@@ -101,7 +110,7 @@ std::string StringToSignOfVersion2(const Request& request, std::string_view path
   }
   std::map<std::string_view, std::string> headers;
   request.ForEachHeader([&](std::string_view name, std::string_view value) {
-    if (name.starts_with("x-amz-")) {
+    if (name.starts_with("x-amz-") && name != kCloudFrontHeader) {
       const auto [it, added] = headers.try_emplace(name, value);
       if (!added) it->second.append(",").append(value);
     }
@@ -191,7 +200,8 @@ MaybeError Verifier::CheckScope(const Credentials& credentials, std::string_view
     return Error{code, "the date in the credential is not that of the request"};
   }
   const std::string_view region = TakeUntil('/', scope);
-  if (region_.empty() || region == region_) return {};
+  if (region_.empty() || region == region_ || credentials.any_region) return {};
+  if (region == "US" && region_ == "us-east-1") return {};  // its old name, and s3cmd's default
   return Error{code,
                "the region " + Quoted(region) + " is wrong; use " + Quoted(region_),
                {{"Region", region_}}};
@@ -243,8 +253,8 @@ MaybeError Verifier::Verify(const Request& request, const Credentials& credentia
   const std::string path = PercentDecoded(request.raw_path, UrlPart::kPath).value_or("");
   const Hmac& key = KeyFor(secret, credentials.scope);
   Digest signature;
-  const auto matches = [&](bool sorts_values) {
-    MakeCanonicalRequest({request.raw.method, path, request.query, request.raw.fields,
+  const auto matches = [&](std::span<const http::Field> headers, bool sorts_values) {
+    MakeCanonicalRequest({request.raw.method, path, request.query, headers,
                           credentials.signed_headers, hash, sorts_values},
                          &canonical_);
     MakeStringToSign(time, credentials.scope, canonical_, &to_sign_);
@@ -252,11 +262,19 @@ MaybeError Verifier::Verify(const Request& request, const Credentials& credentia
     return SameSignature(Hex(signature.view()), credentials.signature);
   };
   // Unlike Amazon's clients, MinIO's sign the events of a stream in the order that they send.
-  if (!matches(/*sorts_values=*/true) &&
-      !(request.Query("events") && matches(/*sorts_values=*/false))) {
-    return Error{ErrorCode::kSignatureDoesNotMatch,
-                 std::string(kWrongSignature),
-                 {{"CanonicalRequest", canonical_}, {"StringToSign", to_sign_}}};
+  const auto signs = [&](std::span<const http::Field> headers) {
+    return matches(headers, /*sorts_values=*/true) ||
+           (request.Query("events") && matches(headers, /*sorts_values=*/false));
+  };
+  if (!signs(request.raw.fields)) {
+    // The error shows the request as it has arrived.
+    std::string canonical = canonical_, to_sign = to_sign_;
+    if (std::ranges::none_of(GuessSentHeaders(request, credentials.signed_headers), signs)) {
+      return Error{
+          ErrorCode::kSignatureDoesNotMatch,
+          WhyNotSigned(request, credentials),
+          {{"CanonicalRequest", std::move(canonical)}, {"StringToSign", std::move(to_sign)}}};
+    }
   }
   if (hash == kSignedChunksPayload || hash == kSignedTrailerPayload) {
     payload->signer.emplace(key, time, credentials.scope, signature);

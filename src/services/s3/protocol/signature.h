@@ -24,9 +24,10 @@ struct Credentials {
   std::string_view scope = {};  // DATE/REGION/s3/aws4_request
   std::string_view signed_headers = {};
   std::string_view signature = {};
-  int64_t signed_at = 0;   // seconds since 1970
-  int64_t expires_at = 0;  // of a link
-  bool for_sts = false;    // its scope names that service in place of s3
+  int64_t signed_at = 0;    // seconds since 1970
+  int64_t expires_at = 0;   // of a link
+  bool for_sts = false;     // its scope names that service in place of s3
+  bool any_region = false;  // the caller sets it for a request by which clients find the region
 };
 
 // Whether it is for the Security Token Service, which shares the port.

@@ -70,6 +70,44 @@ TEST_F(Signatures, AChangeIsFoundAndShown) {
   EXPECT_EQ(Check(get_), "Ok");
 }
 
+TEST_F(Signatures, AProxyMayChangeOnlyHeadersOfTheTransport) {
+  const NamedValues transport = {{"accept-encoding", "identity"},
+                                 {"connection", "keep-alive"},
+                                 {"content-length", "0"},
+                                 {"expect", "100-continue"},
+                                 {"transfer-encoding", "chunked"}};
+  for (const auto& header : transport) {
+    const std::string link = Get(signer_.Presign({.headers = {header}}, kNow, 60));
+    EXPECT_EQ(Check(link), "Ok") << header.first;
+    EXPECT_EQ(Check(link, kNow, "another secret"), "SignatureDoesNotMatch") << header.first;
+    EXPECT_THAT(error_->details.at(0).second, HasSubstr("\n" + header.first + ":\n"));
+  }
+  const std::string all = Get(signer_.Presign({.headers = transport}, kNow, 60));
+  EXPECT_EQ(Check(all), "Ok");
+  EXPECT_EQ(Check(all + "accept-encoding: gzip, br\nconnection: close\nx-amz-cf-id: 1"), "Ok");
+  EXPECT_EQ(Check(all + "content-length: 1"), "SignatureDoesNotMatch");
+  EXPECT_EQ(Check(all + "transfer-encoding: chunked"), "SignatureDoesNotMatch");
+
+  const std::string other = Get(signer_.Presign(
+      {.headers = {{"accept-encoding", "br"}, {"connection", "keep-alive"}}}, kNow, 60));
+  EXPECT_EQ(Check(other + "accept-encoding: br\nconnection: close"), "Ok");
+  // curl signs the header that -H Expect: removes.
+  EXPECT_EQ(Check(Get(signer_.Presign({.headers = {{"expect", ""}}}, kNow, 60))), "Ok");
+
+  EXPECT_EQ(Check(Replaced(get_, "range:", "other:")), "SignatureDoesNotMatch");
+  EXPECT_THAT(error_->message, EndsWith("\"range\" has not arrived"));
+}
+
+TEST_F(Signatures, ALinkMayCarryItsSignedHeader) {
+  const auto link = [this](const char* in_query) {
+    return Get(signer_.Presign(
+        {.query = {{"x-amz-meta-a", in_query}}, .headers = {{"x-amz-meta-a", "1"}}}, kNow, 60));
+  };
+  EXPECT_EQ(Check(link("1")), "Ok");
+  EXPECT_EQ(Check(link("2")), "SignatureDoesNotMatch");
+  EXPECT_EQ(Check(link("1") + "x-amz-meta-a: 2"), "SignatureDoesNotMatch");
+}
+
 TEST_F(Signatures, EachFaultHasItsError) {
   const auto with = [this](const char* from, const char* to) {
     return Check(Replaced(get_, from, to));
@@ -99,6 +137,7 @@ TEST_F(Signatures, AnyRegionUnlessOneIsSet) {
   EXPECT_EQ(Check(other), "Ok");
   verifier_ = Verifier("us-east-1");
   EXPECT_EQ(Check(get_), "Ok");
+  EXPECT_EQ(Check(Signer({"h", kAccessKey, kSecret, "US"}).Message({}, "", kNow)), "Ok");
   EXPECT_EQ(Check(other), "AuthorizationHeaderMalformed");
   EXPECT_EQ(error_->details.at(0).second, "us-east-1");
 }
