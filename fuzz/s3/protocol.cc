@@ -133,6 +133,7 @@ std::optional<std::string> FileOfForm(std::string_view body, size_t piece_bytes)
     if (!decoder.at_file() || !decoder.FeedFile(piece, [&](auto bytes) { file += bytes; }))
       continue;
     NamedValues fields = decoder.TakeFields();
+    CheckError(InsertFileName(decoder.file_name(), &fields), "");
     fields.emplace_back("policy", Base64(FindValue(fields, "json").value_or("")));
     SizeRange sizes;
     CheckError(CheckFormPolicy(fields, 0, &sizes), "");
