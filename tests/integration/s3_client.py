@@ -6,6 +6,7 @@ import collections
 import hashlib
 import hmac
 import http.client
+import json
 import re
 import select
 import socket
@@ -185,6 +186,22 @@ class Client:
                  **token_field(self.key, "X-Amz-Security-Token")}
         query["X-Amz-Signature"] = signer.request(method, path, query, headers, UNSIGNED)
         return self.unsigned(method, f"{path}?{query_text(query)}", body)
+
+    def form(self, bucket, fields, conditions=None, file_name="f", until="2099-01-01T00:00:00.000Z"):
+        """Returns the request, whose file has one byte. Without `conditions`, the policy demands just `fields`."""
+        signer = Signer(self.key, self.region, time.time())
+        own = {"x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-credential": signer.credential, "x-amz-date": signer.time}
+        exact = {"bucket": bucket, **own, **({} if conditions else fields)}
+        conditions = [["eq", f"${name}", value] for name, value in exact.items()] + (conditions or [])
+        policy = b64(json.dumps({"expiration": until, "conditions": conditions}).encode())
+        fields = {**fields, **own, "policy": policy,
+                  "x-amz-signature": hmac.digest(signer.secret, policy.encode(), "sha256").hex()}
+        parts = [f'name="{name}"\r\n\r\n{value}' for name, value in fields.items()]
+        parts.append(f'name="file"; filename="{file_name}"\r\n\r\nx')
+        body = "".join(f"--cut\r\nContent-Disposition: form-data; {part}\r\n" for part in parts) + "--cut--\r\n"
+        request = self.unsigned("POST", f"/{bucket}", body.encode())
+        request.headers["content-type"] = "multipart/form-data; boundary=cut"
+        return request
 
     def sts(self, action="AssumeRole", **parameters):
         """Returns the request. Only AssumeRole is signed."""

@@ -1,15 +1,13 @@
 """What tests of bucket events share: a webhook's receiver, a reader of streams, and every kind of change."""
 
 import hashlib
-import hmac
 import http.client
 import http.server
 import json
 import threading
-import time
 
 from cluster import wait_for
-from s3_client import Signer, b64
+from s3_client import b64
 
 CHANGES = ("s3:ObjectCreated:*", "s3:ObjectRemoved:*")
 
@@ -101,20 +99,6 @@ def put_document(client, path, name, text):
     return client.put(path, body, query={name: ""}, headers={"content-md5": b64(hashlib.md5(body).digest())})
 
 
-def post_form(client, bucket, key):
-    signer = Signer(client.key, client.region, time.time())
-    fields = {"key": key, "Content-Type": "text/plain", "x-amz-algorithm": "AWS4-HMAC-SHA256",
-              "x-amz-credential": signer.credential, "x-amz-date": signer.time}
-    conditions = [["eq", f"${name}", value] for name, value in {"bucket": bucket, **fields}.items()]
-    fields["policy"] = b64(json.dumps({"expiration": "2099-01-01T00:00:00.000Z", "conditions": conditions}).encode())
-    fields["x-amz-signature"] = hmac.new(signer.secret, fields["policy"].encode(), "sha256").hexdigest()
-    parts = [f'name="{name}"\r\n\r\n{value}' for name, value in fields.items()] + ['name="file"; filename="f"\r\n\r\nx']
-    body = "".join(f"--cut\r\nContent-Disposition: form-data; {part}\r\n" for part in parts) + "--cut--\r\n"
-    request = client.unsigned("POST", f"/{bucket}", body.encode())
-    request.headers["content-type"] = "multipart/form-data; boundary=cut"
-    return client.send(request)
-
-
 def change_in_every_way(s3, plain, locked):
     """Yields the name and the path of each event, after its change. The second bucket has object lock."""
     odd = f"{plain}/a/b c+ü&~.txt"
@@ -125,7 +109,7 @@ def change_in_every_way(s3, plain, locked):
     yield "s3:ObjectCreated:Put", f"{plain}/empty"
     s3.copy(odd, f"{plain}/copy").ok()
     yield "s3:ObjectCreated:Copy", f"{plain}/copy"
-    post_form(s3, plain, "form").ok()
+    s3.send(s3.form(plain, {"key": "form", "Content-Type": "text/plain"})).ok()
     yield "s3:ObjectCreated:Post", f"{plain}/form"
     upload = s3.begin(f"{plain}/parts", {"content-type": "image/png"})
     s3.complete(f"{plain}/parts", upload, [(1, s3.put_part(f"{plain}/parts", upload, 1, b"p").headers["etag"])]).ok()
