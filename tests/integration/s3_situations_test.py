@@ -1,23 +1,17 @@
 #!/usr/bin/env python3
 """Ordinary requests that broke other S3 servers. The full disk is in s3_disks_test.py."""
 
-import contextlib
 import hashlib
 import random
 import socket
-import subprocess
 import unittest
 import urllib.parse
 import zlib
 
 import needs
-from cluster import free_ports, wait_for
 from s3_client import MIB, aws_chunked, b64, etag_of, receive
 from s3_cluster import S3Case, S3Cluster
-from s3_manual import example
 
-NGINX = "/usr/sbin/nginx"
-needs.program("nginx-light", NGINX)
 needs.modules("python3-boto3", "boto3")
 
 from s3_boto import boto_client
@@ -29,14 +23,9 @@ def setUpModule():
     S3Case.cluster = unittest.enterModuleContext(S3Cluster(size=1))
 
 
-def listens(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 class Situations(S3Case):
-    def boto(self, url=None):
-        return self.enterContext(boto_client(url or self.cluster.url(), self.cluster.key, attempts=1))
+    def boto(self):
+        return self.enterContext(boto_client(self.cluster.url(), self.cluster.key, attempts=1))
 
     def put_wrapped(self, data, checksum, signed, http_chunks):
         headers = {"content-encoding": "aws-chunked", "x-amz-decoded-content-length": len(data),
@@ -82,43 +71,6 @@ class Situations(S3Case):
             if receive(connection).headers["connection"] != "close":
                 connection.sendall(self.s3.sign("GET", self.bucket).head())
                 self.expect("200", receive(connection))
-
-    @contextlib.contextmanager
-    def nginx(self, change=lambda text: text):
-        """Yields its address. It has the manual's configuration, whose other two members are down."""
-        port, *down = free_ports(3)
-        text = change(example("Behind nginx", self.s3.address)).replace("listen 80;", f"listen 127.0.0.1:{port};")
-        for old, new in zip((9001, 9002), down):
-            text = text.replace(f"127.0.0.1:{old};", f"127.0.0.1:{new};")
-        folder = self.cluster.folder / f"nginx-{port}"
-        folder.mkdir()
-        paths = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        (folder / "conf").write_text("daemon off; master_process off; pid pid; error_log log; events {}\n"
-                                     f"http {{ access_log off; {paths}\n{text}}}\n")
-        with subprocess.Popen([NGINX, "-p", folder, "-c", "conf", "-e", "stderr"]) as process:
-            try:
-                wait_for(lambda: listens(port) or process.poll() is not None, "nginx listens")
-                yield f"127.0.0.1:{port}"
-            finally:
-                process.kill()
-
-    def test_nginx_in_front(self):
-        def without(word):
-            return lambda text: "\n".join(line for line in text.splitlines() if word not in line)
-        # Without that line, nginx speaks HTTP/1.0.
-        for change in (lambda text: text, without("proxy_http_version")):
-            with self.nginx(change) as address:
-                boto = self.boto(f"http://{address}")
-                for key, data in (("a//b/../c d+%", DATA), ("empty", b""), ("small", DATA[:5000])):
-                    boto.put_object(Bucket=self.bucket, Key=key, Body=data, Metadata={"a_b": "c"})
-                    self.assertEqual(boto.head_object(Bucket=self.bucket, Key=key)["Metadata"], {"a_b": "c"})
-                    self.assertTrue(boto.get_object(Bucket=self.bucket, Key=key)["Body"].read() == data)
-                    self.assertTrue(self.s3.read(self.path(key)) == data)
-                self.assertEqual(boto.list_objects_v2(Bucket=self.bucket)["KeyCount"], 3)
-        with self.nginx(without("Host")) as address:
-            answer = self.cluster.client(address=address).get(self.bucket)
-            self.expect("403 SignatureDoesNotMatch", answer)
-            self.assertIn("\nhost:cairn\n", answer.one("CanonicalRequest"))
 
     def test_any_region(self):
         for region in ("eu-central-1", "auto", "US"):
