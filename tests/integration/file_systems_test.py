@@ -75,6 +75,7 @@ class Commands(Case):
     def test_mistakes_are_named_without_a_cluster(self):
         for arguments, text in [([], "needs a verb"), (["create"], "needs NAME"), (["create", "No_Name"], "No_Name"),
                                 (["create", "a", "--quota=big"], "500MB"), (["quota", "a"], "NAME SIZE"),
+                                (["create", "a", "--keep=often"], "hourly=24"),
                                 (["evict", "a", "me"], "session"), (["ls", "--force"], "no flag")]:
             self.assertIn(text, self.refused(run_cairn("fs", *arguments, "--endpoints=127.0.0.1:1"), 2))
         for flag, text in [("--listen-mount-urls=https://127.0.0.1:1", "--cert-file"),
@@ -177,6 +178,47 @@ class Space(Case):
             (a / "small").unlink()
             self.assertEqual(a.unmount(), 0)
             wait_kept(cluster, 0, 0)
+
+    def test_default_snapshots_give_way_to_a_full_disk_and_others_do_not(self):
+        def kinds():
+            return [each["kind"] for each in json.loads(cluster.fs("snapshots", "home", "--json"))["snapshots"]]
+
+        def room_of_snapshots():
+            rows = json.loads(cluster.cairn("usage", "--json", "--kind=fs").stdout or "{}").get("usage", [])
+            return sum(row["snapshots"] for row in rows)
+
+        cluster = MountCluster(size=1, extra=QUICK_TRASH)
+        disk = cluster.members[0].disk
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "disk", disk], check=True)
+        with cluster:
+            try:
+                cluster.fs("create", "home", "--quota=9MiB")
+                cluster.fs("create", "bare", "--keep=none")
+                cluster.fs("clone", "bare", "copy")
+                for name, schedule in (("home", "(default)"), ("bare", "none"), ("copy", "(default)")):
+                    self.assertRegex(cluster.fs("status", name), f"schedule .*{re.escape(schedule)}\n")
+                a = cluster.mount("home")
+                save(a / "asked", body("asked", 2 * MIB))
+                cluster.fs("snapshot", "home", "by-hand")
+                save(a / "old", body("old", 6 * MIB))
+                cluster.fs("schedule", "home", "--keep=default", "--every=1s")
+                wait_for(lambda: "default" in kinds(), "the default schedule takes one")
+                # A snapshot that is on its way then does nothing, so none replaces the one with the files.
+                cluster.fs("schedule", "home", "--keep=none")
+                mounts.shell("rm asked old; sync .", a.path)
+                wait_for(lambda: room_of_snapshots() >= 8 * MIB, "only snapshots have the bytes")
+                save(a / "new", body("new", 4 * MIB))
+                self.assertIn("default", kinds())
+
+                (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - 6 * MIB))
+                wait_for(lambda: kinds() == ["manual"], "the default snapshots give way")
+                wait_kept(cluster, 6 * MIB, 7 * MIB)
+                self.assertEqual((a / ".snapshots/by-hand/asked").read_bytes(), body("asked", 2 * MIB))
+                wait_for(lambda: "a default snapshot has given way" in cluster.members[0].log_text(), "it is logged")
+                cluster.fs("fsck", "home")
+            finally:
+                subprocess.run(["umount", "--lazy", disk], check=True)
 
     def test_a_quota_and_full_disks_give_enospc_and_lose_nothing(self):
         cluster = MountCluster(size=1, extra=QUICK_TRASH)

@@ -223,7 +223,7 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     for name in options.checks or list(CHECKS)[:-1]:
         with MountCluster(options.members, limit_s=7200) as cluster:
-            cluster.fs("create", NAME)
+            cluster.fs("create", NAME, "--keep=none")
             a, b, began = cluster.mount(NAME, 0), cluster.mount(NAME, 1), time.monotonic()
             print(f"{name}: {CHECKS[name](cluster, a, b, options)}; {time.monotonic() - began:.0f} s", flush=True)
             assert (a.unmount(), b.unmount()) == (0, 0), cluster.logs()

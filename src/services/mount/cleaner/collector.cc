@@ -52,6 +52,10 @@ Collector::Pass Collector::Open(Job& job) {
     if (!reclaimed.ok()) co_return reclaimed;
     job.Advance(segments.size());
   }
+  if (parts_.options.default_schedule && parts_.machine.head().life == 0) {
+    const Status begun = co_await BeginDefaultSchedule(parts_.host, parts_.own, parts_.Deadline());
+    if (!begun.ok()) co_return begun;
+  }
   const cmd::Open open{parts_.cluster.value, parts_.executor.random().Next() | 1,
                        parts_.executor.UnixNanos(), /*upgraded=*/true};
   co_return co_await parts_.Propose(open);
@@ -202,7 +206,7 @@ Collector::Pass Collector::EndLapsed(Job& job) {
 
 Collector::Pass Collector::FollowSchedule(Job&) {
   const Snapshots& snapshots = parts_.machine.snapshots();
-  if (snapshots.state().schedule.keep.empty()) co_return OkStatus();
+  if (snapshots.state().schedule.keep.empty() || parts_.IsFenced()) co_return OkStatus();
   std::optional<int64_t> now_ms = parts_.host.UseClock().ReachedMs();
   std::optional<Command> next = now_ms ? NextBySchedule(snapshots, *now_ms / 1000) : std::nullopt;
   if (next && std::holds_alternative<cmd::RemoveSnapshot>(*next)) {

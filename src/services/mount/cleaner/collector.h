@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "src/services/mount/cleaner/default_snapshots.h"
 #include "src/services/mount/cleaner/parts.h"
 
 namespace cairn::mount {
@@ -60,6 +61,13 @@ class Collector {
   Job schedule_ = Make("take scheduled snapshots", "", &Collector::FollowSchedule);
   Job clones_ = Make("remove the snapshots of clones", "", &Collector::RemoveSnapshotsOfClones);
   Job prune_ = Make("delete removed snapshots", "batches", &Collector::Prune);
+  Job give_way_{runner_, "make default snapshots give way", "snapshots",
+                [this](Job& job) { return MakeSnapshotsGiveWay(parts_, job); },
+                [this] {
+                  return parts_.machine.snapshots().OldestThatGivesWay() != 0 &&
+                         parts_.replica.leader() != kNobody && parts_.IsOpen() &&
+                         parts_.own.serves() && !parts_.IsFenced();
+                }};
 };
 
 }  // namespace cairn::mount

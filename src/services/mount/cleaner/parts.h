@@ -27,6 +27,7 @@ struct CleanerOptions {
   uint64_t drain_bytes = 32 << 20;      // of inline data; more is moved at once
   uint64_t least_dead_bytes = 4 << 20;  // fewer are not worth a scan
   size_t copy_bytes = 4 << 20;          // at a time
+  bool default_schedule = false;        // a new file system gets it
 };
 
 // The cleaner lives on the loop of its copy. The references outlive it.
@@ -50,6 +51,7 @@ struct CleanerParts {
 
   env::Time Deadline() const { return executor.Now() + options.request_timeout; }
   bool IsOpen() const { return machine.IsOpenIn(cluster); }
+  bool IsFenced() const { return own.alarms().IsRaised(alarm::Type::kFenced); }
   env::Future<Status> Propose(const Command& command) const {
     return background::Propose(replica, EncodeCommand(command), Deadline());
   }

@@ -3,6 +3,7 @@
 #include <absl/time/time.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <string>
 
 #include "src/base/log.h"
@@ -33,6 +34,16 @@ int64_t IntervalOf(const Schedule& schedule, const Retention& rule, int64_t time
   while (rule.counts.at(shortest) == 0) ++shortest;
   return Retention::NumberOf(std::max(static_cast<Retention::Period>(shortest), Retention::kHourly),
                              time);
+}
+
+// It counts from its own last step, and not from full hours. So a snapshot that has given way is not
+// replaced at once, and a short-lived file system never gets one. A wrong clock may have set that time.
+bool DefaultMustWait(const Snapshots& snapshots, int64_t now) {
+  constexpr int64_t kHourSeconds = 3600;
+  const SnapshotState& state = snapshots.state();
+  const int64_t every = state.schedule.every_seconds;
+  return std::abs(now - state.default_since) < (every > 0 ? every : kHourSeconds) ||
+         snapshots.all().size() >= kMaxScheduled;
 }
 
 }  // namespace
@@ -75,7 +86,7 @@ env::Routine<Status> ProposeUntilApplied(env::Executor& executor, replica::Repli
 
 std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now, bool may_remove) {
   const Schedule& schedule = snapshots.state().schedule;
-  const Result<Retention> rule = Retention::Parse(schedule.keep);
+  const Result<Retention> rule = Retention::Parse(schedule.rule());
   if (!rule.ok()) return std::nullopt;
   std::vector<uint64_t> numbers;
   std::vector<int64_t> times;
@@ -88,6 +99,7 @@ std::optional<Command> NextBySchedule(const Snapshots& snapshots, int64_t now, b
   for (size_t i = keeps.size(); may_remove && i-- > 0;) {
     if (!keeps[i]) return cmd::RemoveSnapshot{numbers[i], schedule.keep};
   }
+  if (schedule.is_default() && DefaultMustWait(snapshots, now)) return std::nullopt;
   for (const int64_t time : times) {
     if (IntervalOf(schedule, *rule, time) == IntervalOf(schedule, *rule, now)) return std::nullopt;
   }

@@ -55,10 +55,14 @@ void Fields(auto& io, Is<Upgrade> auto& v) {
 void Fields(auto&, Is<Flush> auto&) {}
 void Fields(auto& io, Is<TakeSnapshot> auto& v) { io(v.name, v.time, v.scheduled); }
 void Fields(auto& io, Is<RemoveSnapshot> auto& v) { io(v.number, v.rule); }
-void Fields(auto& io, Is<SetSchedule> auto& v) { io(v.keep, v.every_seconds); }
+void Fields(auto& io, Is<SetSchedule> auto& v) {
+  io(v.keep, v.every_seconds);
+  io.Tail(v.time != 0 || v.initial, v.time, v.initial);
+}
 void Fields(auto&, Is<Prune> auto&) {}
 void Fields(auto& io, Is<MakeSubtree> auto& v) {
   io(v.path, v.quota, v.mode, v.uid, v.gid, codec::Fixed(v.time));
+  io.Tail(v.makes_parents, v.makes_parents);
 }
 void Fields(auto& io, Is<SetQuota> auto& v) { io(v.path, v.quota); }
 void Fields(auto& io, Is<SetPause> auto& v) { io(v.after, v.order); }

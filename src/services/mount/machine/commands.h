@@ -22,6 +22,8 @@ inline constexpr std::string_view kStoreKind = "file_system";
 inline constexpr command::Kind kMountCommand{128};
 inline constexpr version::Version kLockingReadersVersion = version::kSeventh;
 inline constexpr version::Version kPauseVersion = version::kSeventh;
+inline constexpr version::Version kDefaultScheduleVersion = version::kSeventh;
+inline constexpr version::Version kParentFoldersVersion = version::kSeventh;
 
 // A segment that the file system has claimed in the store `files`.
 struct NewSegment {
@@ -190,11 +192,17 @@ struct TakeSnapshot {
 // repeat the command.
 struct RemoveSnapshot {
   uint64_t number = 0;
-  std::string rule{};  // not empty: Aborted, unless the schedule still has this rule
+  // Not empty: Aborted, unless the schedule still has this rule. kDefaultSchedule also fits each
+  // snapshot that gives way.
+  std::string rule{};
 };
+// With a rule of the operator's, no snapshot gives way any more.
 struct SetSchedule {
   std::string keep{};
   uint32_t every_seconds = 0;
+  // These two are for kDefaultSchedule, which needs kDefaultScheduleVersion.
+  int64_t time = 0;      // in seconds since 1970
+  bool initial = false;  // then it does nothing after another SetSchedule, or a snapshot
 };
 // Deletes some of the versions that only removed snapshots have needed.
 struct Prune {};
@@ -248,6 +256,7 @@ struct MakeSubtree {
   uint32_t uid = 0;
   uint32_t gid = 0;
   Timestamp time = 0;
+  bool makes_parents = false;  // one with each entry; it needs kParentFoldersVersion
 };
 struct SetQuota {
   std::string path{};

@@ -21,6 +21,9 @@ TEST(Formats, TheBytesStayTheSame) {
             FromHex("8004010203020001010500000000000000060200000001ac020103000000000000000104000000"
                     "00000000010203ac020506016404")
                 .value());
+  EXPECT_EQ(EncodeCommand(cmd::SetSchedule{"k", 2}), FromHex("800e016b02").value());
+  EXPECT_EQ(codec::Encode(Snapshot{"s", 1, true, 2, 3}), FromHex("017301010203").value());
+  EXPECT_EQ(codec::Encode(SnapshotState{1, {"k", 2}, "", true}), FromHex("01016b020001").value());
   EXPECT_EQ(EntryKey(Ino(258), "n"), FromHex("6400000000000001026e").value());
   EXPECT_EQ(TakenKey(SessionId(1), {Ino(2), LockPart::kFileLocks}),
             FromHex("74000000000000000100000000000000020000000000000001").value());

@@ -250,9 +250,12 @@ Result<std::string> Machine::Do(const cmd::TakeSnapshot& take) {
 }
 
 Result<std::string> Machine::Do(const cmd::RemoveSnapshot& remove) {
-  if (!remove.rule.empty() && remove.rule != snapshots().state().schedule.keep)
+  const auto found = snapshots().all().find(remove.number);
+  const bool exists = found != snapshots().all().end();
+  const bool gives_way = exists && found->second.gives_way && remove.rule == kDefaultSchedule;
+  if (!remove.rule.empty() && remove.rule != snapshots().state().schedule.keep && !gives_way)
     return Refusal(StatusCode::kAborted, "the schedule has changed");
-  if (!snapshots().all().contains(remove.number)) return std::string();
+  if (!exists) return std::string();
   if (!format5::LacksSnapshotsLock(head())) {
     if (!tables_.locks.Vacate(kSnapshotsLock))
       return Refusal(StatusCode::kOutOfRange, "the removal of a snapshot waits for a mount");
@@ -267,7 +270,7 @@ Result<std::string> Machine::Do(const cmd::RemoveSnapshot& remove) {
 }
 
 Result<std::string> Machine::Do(const cmd::SetSchedule& set) {
-  tables_.snapshots.SetSchedule({set.keep, set.every_seconds});
+  tables_.snapshots.SetSchedule(set);
   return std::string();
 }
 

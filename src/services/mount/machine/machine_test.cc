@@ -97,6 +97,31 @@ TEST_F(MachineTest, ASubtreeWaitsForItsParentAndConfinesItsSessions) {
   EXPECT_THAT(Heard(), ElementsAre("4 ended"));
 }
 
+TEST_F(MachineTest, ASubtreeGetsItsMissingParents) {
+  ASSERT_EQ(Run(cmd::Upgrade{.merges = true}), OkStatus());
+  cmd::MakeSubtree make{"/all/teams/x", 1000, 0700, 5, 6};
+  EXPECT_EQ(Run(make).code(), StatusCode::kNotFound);
+  make.makes_parents = true;
+  for (int parents = 0; parents < 2; ++parents)
+    EXPECT_EQ(Run(make).code(), StatusCode::kOutOfRange);
+  ASSERT_EQ(Run(make), OkStatus());
+  const View live(store(), 0);
+  EXPECT_EQ(machine().subtrees().at(*live.FolderAt(make.path)).quota, 1000u);
+  Node teams;
+  ASSERT_TRUE(*live.Get(KeyOf(Table::kNodes, live.FolderAt("/all/teams")->value), &teams));
+  EXPECT_EQ(teams.inode.mode, ModeOf(FileType::kDirectory, 0755));
+  EXPECT_EQ(teams.inode.uid, 0u);
+  EXPECT_THAT(machine().sessions(), IsEmpty());
+
+  make.path = "/all/teams/x/deep/y";
+  EXPECT_THAT(Run(make).message(), HasSubstr("lies in another"));
+  Mount a = Attach();
+  MakeFile(a, "f");
+  Release(a, kRoot, grants_[a.session], kNone);
+  make.path = "/f/deep/y";
+  EXPECT_THAT(Run(make).message(), HasSubstr("\"/f\" exists, and is not a folder"));
+}
+
 TEST_F(MachineTest, AProbeEndsNoSessionOfAnotherSubtree) {
   EXPECT_EQ(Run(cmd::Upgrade()), OkStatus());
   for (const char* path : {"/a", "/b"}) EXPECT_EQ(Run(cmd::MakeSubtree{path}), OkStatus());

@@ -38,6 +38,13 @@ uint64_t Snapshots::NumberOf(std::string_view name) const {
   return 0;
 }
 
+uint64_t Snapshots::OldestThatGivesWay() const {
+  for (const auto& [number, snapshot] : all_) {
+    if (snapshot.gives_way) return number;
+  }
+  return 0;
+}
+
 Status Snapshots::Take(const cmd::TakeSnapshot& take) {
   if (NumberOf(take.name) != 0) {
     return {StatusCode::kAlreadyExists, Reason::kOther,
@@ -51,7 +58,10 @@ Status Snapshots::Take(const cmd::TakeSnapshot& take) {
   if (take.scheduled && state_.schedule.keep.empty()) return OkStatus();
   const Counts& counts = metadata_.counts();
   const uint64_t number = ++state_.last;
-  all_[number] = {take.name, take.time, take.scheduled, counts.inodes, counts.data_bytes()};
+  const bool by_default = take.scheduled && state_.schedule.is_default();
+  if (by_default) state_.default_since = take.time;
+  all_[number] = {take.name,     take.time,           take.scheduled,
+                  counts.inodes, counts.data_bytes(), by_default};
   metadata_.Put(KeyOf(Table::kSnapshots, number), all_[number]);
   SaveState();
   return OkStatus();
@@ -66,9 +76,17 @@ void Snapshots::Remove(uint64_t number) {
   SaveState();
 }
 
-void Snapshots::SetSchedule(const Schedule& schedule) {
-  state_.schedule = schedule;
+void Snapshots::SetSchedule(const cmd::SetSchedule& set) {
+  if (SnapshotState saved; set.initial && metadata_.Get(KeyOf(Table::kSnapshotState), &saved))
+    return;
+  state_.schedule = {set.keep, set.every_seconds};
+  state_.default_since = set.time;
   SaveState();
+  if (set.keep.empty() || state_.schedule.is_default()) return;
+  for (auto& [number, snapshot] : all_) {
+    if (std::exchange(snapshot.gives_way, false))
+      metadata_.Put(KeyOf(Table::kSnapshots, number), snapshot);
+  }
 }
 
 // A version serves the snapshots after the record's previous version, up to its own number. So each

@@ -15,6 +15,8 @@ namespace cairn::mount {
 
 // One frame lists them all.
 inline constexpr size_t kMaxSnapshots = 1000;
+// The rest is left for snapshots that are taken by hand.
+inline constexpr size_t kMaxScheduled = kMaxSnapshots - 100;
 
 class Snapshots {
  public:
@@ -26,11 +28,13 @@ class Snapshots {
   const std::map<uint64_t, Snapshot>& all() const { return all_; }
   // 0: there is none of that name.
   uint64_t NumberOf(std::string_view name) const;
+  // 0: none does.
+  uint64_t OldestThatGivesWay() const;
   const SnapshotState& state() const { return state_; }
 
   Status Take(const cmd::TakeSnapshot& take);
   void Remove(uint64_t number);  // it must exist
-  void SetSchedule(const Schedule& schedule);
+  void SetSchedule(const cmd::SetSchedule& set);
   // Deletes some versions that no snapshot reads. `release` gets those of chunks, with the chunk's key.
   void Prune(absl::FunctionRef<void(std::string_view, const Chunk&)> release);
 

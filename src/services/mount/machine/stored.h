@@ -13,6 +13,7 @@
 #include "src/objects/extent_fields.h"
 #include "src/services/mount/machine/chunk.h"
 #include "src/services/mount/machine/keys.h"
+#include "src/services/mount/machine/schedule.h"
 #include "src/services/mount/tree/record_fields.h"
 #include "src/store/mvcc/store.h"
 
@@ -227,25 +228,23 @@ struct Snapshot {
   bool scheduled = false;
   uint64_t inodes = 0;
   uint64_t data_bytes = 0;
+  bool gives_way = false;  // the default schedule has taken it, and no other has kept it since
 };
 void Fields(auto& io, Is<Snapshot> auto& v) {
   io(v.name, v.time, v.scheduled, v.inodes, v.data_bytes);
+  io.Tail(v.gives_way, v.gives_way);
 }
-
-struct Schedule {
-  std::string keep{};          // a frontend::Retention; empty: there is no schedule
-  uint32_t every_seconds = 0;  // 0: once in the rule's shortest period
-};
-void Fields(auto& io, Is<Schedule> auto& v) { io(v.keep, v.every_seconds); }
 
 struct SnapshotState {
   uint64_t last = 0;  // the highest number that a snapshot has had
   Schedule schedule;
-  std::string prune_from;    // the key at which cmd::Prune goes on; empty: it has no work
-  bool prune_again = false;  // another snapshot was removed during this round
+  std::string prune_from;     // the key at which cmd::Prune goes on; empty: it has no work
+  bool prune_again = false;   // another snapshot was removed during this round
+  int64_t default_since = 0;  // when the default schedule began, or last took a snapshot
 };
 void Fields(auto& io, Is<SnapshotState> auto& v) {
   io(v.last, v.schedule, v.prune_from, v.prune_again);
+  io.Tail(v.default_since != 0, v.default_since);
 }
 
 Status DamagedRecord();

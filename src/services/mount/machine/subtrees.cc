@@ -130,7 +130,8 @@ void GivePath(MachineTables& tables, Ino top, const cmd::MakeSubtree& make) {
 }
 
 // The session has the parent's lock.
-Status AddTop(MachineTables& tables, SessionId session, Ino parent, const cmd::MakeSubtree& make) {
+Result<Ino> AddFolder(MachineTables& tables, SessionId session, Ino parent,
+                      const cmd::MakeSubtree& make) {
   const item::Make folder{parent,
                           make.path.substr(make.path.rfind('/') + 1),
                           MakeIno(session, 1),
@@ -144,11 +145,25 @@ Status AddTop(MachineTables& tables, SessionId session, Ino parent, const cmd::M
                          : " exists, and a folder needs format version 6 to become a subtree");
   }
   StepWork(tables, {.session = session, .ops = {op::Batch{1, {Item{make.time, folder}}}}}).Go();
-  Node* top = tables.nodes.Change(folder.ino);
+  return folder.ino;
+}
+
+Status AddTop(MachineTables& tables, SessionId session, Ino parent, const cmd::MakeSubtree& make) {
+  const Result<Ino> folder = AddFolder(tables, session, parent, make);
+  if (!folder.ok()) return folder.status();
+  Node* top = tables.nodes.Change(*folder);
   if (top == nullptr) return DamagedRecord();
-  top->inode.subtree = folder.ino;
-  GivePath(tables, folder.ino, make);
+  top->inode.subtree = *folder;
+  GivePath(tables, *folder, make);
   return OkStatus();
+}
+
+// A folder on the way to a subtree belongs to root. The next entry finds it, and goes on below it.
+Status AddParent(MachineTables& tables, SessionId session, Ino parent, std::string_view path,
+                 Timestamp time) {
+  const Result<Ino> folder =
+      AddFolder(tables, session, parent, {.path = std::string(path), .mode = 0755, .time = time});
+  return folder.ok() ? WaitsForMount(path) : folder.status();
 }
 
 // False: a mount still has its lock. An inode that is in another subtree stays there.
@@ -258,13 +273,20 @@ Status MakeSubtree(MachineTables& tables, const cmd::MakeSubtree& make) {
   if (folder != Ino() && !format5::AdoptsNoFolder(metadata.head()))
     return Adopt(tables, folder, make);
 
-  const Ino parent = FindFolder(metadata, make.path.substr(0, make.path.rfind('/')));
+  const auto above = [](std::string_view path) { return path.substr(0, path.rfind('/')); };
+  std::string_view next = make.path;  // the folder that this entry makes
+  Ino parent = FindFolder(metadata, above(next));
+  while (make.makes_parents && parent == Ino() && !above(next).empty()) {
+    next = above(next);
+    parent = FindFolder(metadata, above(next));
+  }
   if (Status s = CheckPlace(tables, parent, make.path); !s.ok()) return s;
   if (tables.nodes.Find(parent) == nullptr) return DamagedRecord();
   const Result<SessionId> session = tables.locks.OperatorSession();
   if (!session.ok()) return session.status();
   if (!tables.locks.Seize(*session, {parent})) return WaitsForMount(make.path);
-  const Status added = AddTop(tables, *session, parent, make);
+  const Status added = next == make.path ? AddTop(tables, *session, parent, make)
+                                         : AddParent(tables, *session, parent, next, make.time);
   tables.locks.End(*session);
   return added;
 }

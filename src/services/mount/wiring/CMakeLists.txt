@@ -3,6 +3,7 @@ cairn_library(mount_wiring SOURCES hosted_mounts.cc DEPS cairn_mount_cleaner cai
 
 # The service, as the process sees it.
 cairn_library(mount_service SOURCES copy_routines.cc file_system_check.cc fs_command.cc mount_flags.cc
-    operator_calls.cc room.cc service.cc lost_files.cc snapshot_calls.cc subtree_calls.cc fill_calls.cc fill_command.cc
+    operator_calls.cc requests.cc room.cc service.cc lost_files.cc snapshot_calls.cc subtree_calls.cc fill_calls.cc
+    fill_command.cc
   DEPS cairn_archive cairn_mount_fuse cairn_mount_wiring cairn_client cairn_router cairn_monitor cairn_service cairn_tls
     cairn_console)

@@ -7,6 +7,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/quoted.h"
+#include "src/services/mount/cleaner/default_snapshots.h"
 #include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/cleaner/tenancy.h"
 
@@ -189,6 +190,8 @@ FillCalls::Work FillCalls::Step(FillStep& step, env::Time deadline, member::Host
     if (quota > 0 &&
         std::cmp_greater_equal(Machine::Of(group.kind_applier()).head().used_bytes(), quota))
       before->warning = "its quota is used up already; raise that with `cairn fs quota`";
+    const Status begun = co_await BeginDefaultSchedule(host, group, deadline);
+    if (!begun.ok()) co_return begun;
     step.part = {.number = number,
                  .cluster = plan.cluster.value,
                  .life = host.executor().random().Next() | 1};

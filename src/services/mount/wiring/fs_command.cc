@@ -11,11 +11,10 @@
 #include "src/services/frontend/client/options.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/config/values.h"
-#include "src/services/frontend/retention.h"
 #include "src/services/frontend/saved_cluster.h"
 #include "src/services/mount/tree/records.h"
-#include "src/services/mount/wiring/calls.h"
 #include "src/services/mount/wiring/fill_command.h"
+#include "src/services/mount/wiring/requests.h"
 
 namespace cairn::mount {
 namespace {
@@ -37,17 +36,9 @@ Result<uint64_t> ReadSessionNumber(const std::string& text) {
 }
 
 Result<OperatorRequest> ReadSchedule(const frontend::Invocation& call) {
-  OperatorRequest request{FsVerb::kSchedule, call.operands[0]};
-  const std::string keep = call.Get("keep"), every = call.Get("every");
-  if (keep == "none") return request;
-  if (const auto rule = frontend::Retention::Parse(keep); !rule.ok()) return rule.status();
-  request.text = keep;
-  if (every.empty()) return request;
-  const int64_t seconds = config::ParseDuration(every).value_or(env::Duration(0)) / env::seconds(1);
-  if (seconds < 1 || seconds > INT32_MAX)
-    return Invalid(Quoted(every) + " does not fit --every; give at least 1s, such as 15m or 6h");
-  request.number = static_cast<uint64_t>(seconds);
-  return request;
+  const Result<Schedule> schedule = ParseSchedule(call.Get("keep"), call.Get("every"));
+  if (!schedule.ok()) return schedule.status();
+  return ScheduleRequest(call.operands.back(), *schedule);
 }
 
 // It takes "home monday" and "home@monday".
@@ -71,23 +62,17 @@ Result<OperatorRequest> ReadSubtree(FsVerb verb, const frontend::Invocation& cal
                                     const std::string& quota) {
   const std::string& word = call.operands[0];
   const size_t colon = word.find(":/");
-  const std::string path =
-      colon == word.npos ? "" : NormalPath(word.substr(colon + 1)).value_or("");
-  // Rights have these two signs for other things.
-  if (path.empty() || path.size() > kMaxMountPathBytes || monitor::Printable(path) != path ||
-      path.find_first_of(",*") != path.npos)
+  const auto path = ParseSubtreePath(colon == word.npos ? "" : word.substr(colon + 1));
+  if (!path)
     return Invalid(Quoted(word) +
                    " cannot name a subtree; write it as home:/anna, without a comma or a star");
   const Result<uint64_t> bytes = ReadQuota(quota);
   if (!bytes.ok()) return bytes.status();
-  OperatorRequest request{verb, word.substr(0, colon), *bytes, path};
+  OperatorRequest request{verb, word.substr(0, colon), *bytes, *path};
   if (!call.Has("owner")) return request;
-  const std::string owner = call.Get("owner");
-  const int64_t uid = config::ParsePadded(owner.substr(0, owner.find(':'))).value_or(-1);
-  const int64_t gid = config::ParsePadded(owner.substr(owner.find(':') + 1)).value_or(-1);
-  if (uid < 0 || gid < 0 || uid >= UINT32_MAX || gid >= UINT32_MAX)
-    return Invalid(Quoted(owner) + " does not fit --owner; give numbers, such as 1000:1000");
-  request.owner = {static_cast<uint32_t>(uid), static_cast<uint32_t>(gid)};
+  const Result<SubtreeOwner> owner = ParseOwner(call.Get("owner"));
+  if (!owner.ok()) return owner.status();
+  request.owner = *owner;
   return request;
 }
 
@@ -112,42 +97,6 @@ Result<OperatorRequest> ReadFsRequest(FsVerb verb, const frontend::Invocation& c
   }
   return OperatorRequest{call.On("json") ? FsVerb::kList : verb, words.empty() ? "" : words[0],
                          *number};
-}
-
-// With `once`, it goes only to the member that has answered last.
-Result<OperatorAnswer> SendToMember(frontend::RootClient& cluster, const OperatorRequest& request,
-                                    bool once) {
-  Result<OperatorAnswer> reply =
-      once ? cluster.Tell(kOperatorCall, request) : cluster.Ask(kOperatorCall, request);
-  return reply.ok() ? reply : Status(StatusCode::kUnavailable, reply.status().message());
-}
-
-Result<OperatorAnswer> Perform(frontend::RootClient& cluster, OperatorRequest request) {
-  const FsVerb verb = request.verb;
-  const bool changes =
-      verb == FsVerb::kCreate || verb == FsVerb::kQuota || verb == FsVerb::kEvict ||
-      verb == FsVerb::kRemove || verb == FsVerb::kSnapshot || verb == FsVerb::kRemoveSnapshot ||
-      verb == FsVerb::kSchedule || verb == FsVerb::kSubtree || verb == FsVerb::kSubtreeQuota;
-  // A change is sent once, to a member that has just answered.
-  // One that is too old for snapshots says so now, but could not decode the change.
-  const OperatorRequest probe =
-      request.text.empty() ? OperatorRequest() : OperatorRequest{FsVerb::kSnapshots, request.name};
-  Result<OperatorAnswer> answer = SendToMember(cluster, changes ? probe : request, false);
-  if (answer.ok() && answer->refusal.empty() && changes) {
-    answer = SendToMember(cluster, request, true);
-    if (!answer.ok()) {
-      return Status(StatusCode::kUnavailable,
-                    answer.status().message() + "; the change may still be made");
-    }
-  }
-  while (answer.ok() && answer->pending != 0) {
-    request.number = answer->pending;
-    answer = SendToMember(cluster, request, true);
-  }
-  if (!answer.ok() || !answer->refusal.empty() || verb != FsVerb::kCreate) {
-    return answer;
-  }
-  return SendToMember(cluster, {OperatorRequest::Verb::kAwait, request.name}, false);
 }
 
 Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
@@ -180,12 +129,23 @@ Result<int> RunFs(FsVerb verb, const frontend::Invocation& call) {
   return answer->refusal.empty() ? status : client::Failed({StatusCode::kAborted, answer->refusal});
 }
 
-Result<int> MakeFs(const frontend::Invocation& call) {
+Result<int> CreateOrFill(const frontend::Invocation& call) {
   if (call.Is("create") && !NamesBackup(call)) return RunFs(FsVerb::kCreate, call);
   if (!call.Has("quota")) return RunFill(call, std::nullopt);
   const Result<uint64_t> quota = ReadQuota(call.Get("quota"));
   if (!quota.ok()) return quota.status();
   return RunFill(call, QuotaInMap(*quota));
+}
+
+// The default schedule takes its first snapshot only after an hour, so another replaces it in time.
+Result<int> MakeFs(const frontend::Invocation& call) {
+  if (!call.Has("keep") && !call.Has("every")) return CreateOrFill(call);
+  if (const auto request = ReadSchedule(call); !request.ok()) return request.status();
+  Result<int> made = CreateOrFill(call);
+  if (made.ok() && *made == 0) return RunFs(FsVerb::kSchedule, call);
+  if (made.ok() && call.On("skip-lost"))
+    frontend::Complain("--keep has had no effect; run `cairn fs schedule`", 0);
+  return made;
 }
 
 template <FsVerb kVerb>
@@ -240,8 +200,10 @@ default store. See docs/operating/file-systems.md.)",
        frontend::RepositoryFlags("create"),
        {"ls status snapshots subtrees",
         {{"json", "", "print JSON; `status` has the columns of `ls`"}}},
-       {"schedule",
-        {{"keep", "RULE", "such as hourly=24,daily=7; none ends the schedule"},
+       {"create clone schedule",
+        {{"keep", "RULE",
+          "the snapshots to keep, such as hourly=48,daily=30, or none. A new file system has the "
+          "rule default: hourly=24,daily=7, while there is room"},
          {"every", "DURATION",
           "how often to take one; default: once in the rule's shortest period, or hourly with "
           "last"}}},

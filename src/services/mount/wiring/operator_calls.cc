@@ -286,6 +286,8 @@ Operating OperatorCalls::Dispatch(const Operation& call) {
     case Verb::kSubtree:
     case Verb::kSubtreeQuota:
       return OnCopy(call, UnderNewestRules<ChangeSubtree>);
+    case Verb::kSetup:
+      return OnCopy(call, UnderNewestRules<DescribeSetup>);
     case Verb::kFsck:
       return request.number != 0 ? PollCheck(call, request.number) : BeginCheck(call);
     case Verb::kRemove:

@@ -15,6 +15,7 @@
 #include "src/services/mount/wiring/calls.h"
 #include "src/services/mount/wiring/copy_routines.h"
 #include "src/services/mount/wiring/file_system_check.h"
+#include "src/services/mount/wiring/requests.h"
 
 namespace cairn::mount {
 
@@ -73,12 +74,12 @@ Operating ChangeSnapshots(const Operation& call, member::HostView& host, member:
 Operating ListSnapshots(const Operation& call, member::HostView& host, member::StoreCopy& group);
 Operating ChangeSubtree(const Operation& call, member::HostView& host, member::StoreCopy& group);
 Operating ListSubtrees(const Operation& call, member::HostView& host, member::StoreCopy& group);
+Operating DescribeSetup(const Operation& call, member::HostView& host, member::StoreCopy& group);
 
 inline OperatorAnswer Printed(std::string output) { return {.output = std::move(output)}; }
 inline OperatorAnswer Refused(std::string why) { return {.refusal = std::move(why)}; }
 inline OperatorAnswer Pending(uint64_t number) { return {.pending = number}; }
 // For a change whose success is all that matters.
 OperatorAnswer AnswerTo(const Status& change, std::string output);
-std::string ScheduleText(const Schedule& schedule);
 
 }  // namespace cairn::mount

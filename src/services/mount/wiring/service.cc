@@ -299,6 +299,7 @@ Result<std::unique_ptr<frontend::Running>> StartMounts(const config::MountConfig
   cleaner.quiet = std::clamp<env::Duration>(trash_time / 2, env::seconds(1), cleaner.quiet);
   cleaner.sweep_delay =
       std::clamp<env::Duration>(trash_time / 4, env::seconds(2), cleaner.sweep_delay);
+  cleaner.default_schedule = true;
   auto hosted = HostedMounts::Make(process.host, *process.objects.node, std::move(options));
   if (!hosted.ok()) return hosted.status();
   return std::unique_ptr<frontend::Running>(

@@ -2,7 +2,6 @@
 #include <absl/time/time.h>
 
 #include <algorithm>
-#include <numeric>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,15 +10,11 @@
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
 #include "src/services/frontend/client/output.h"
-#include "src/services/frontend/retention.h"
 #include "src/services/mount/cleaner/snapshotter.h"
 #include "src/services/mount/wiring/operator_calls.h"
 
 namespace cairn::mount {
 namespace {
-
-// The rest is left for snapshots that are taken by hand.
-constexpr uint64_t kMaxScheduled = kMaxSnapshots - 100;
 
 std::string FullName(const OperatorRequest& request) {
   return request.name + "@" + monitor::Printable(request.text);
@@ -41,7 +36,9 @@ Operating TakeSnapshotNow(const Operation& call, member::HostView& host, member:
 
 // The command of any other change, and the line that tells of its success.
 Result<std::pair<Command, std::string>> PlanChange(const OperatorRequest& request,
-                                                   const Snapshots& snapshots) {
+                                                   member::HostView& host,
+                                                   member::StoreCopy& group) {
+  const Snapshots& snapshots = Machine::Of(group.kind_applier()).snapshots();
   using Change = std::pair<Command, std::string>;
   if (request.verb == OperatorRequest::Verb::kRemoveSnapshot) {
     const uint64_t number = request.number != 0 ? request.number : snapshots.NumberOf(request.text);
@@ -52,28 +49,23 @@ Result<std::pair<Command, std::string>> PlanChange(const OperatorRequest& reques
   }
   if (request.text.empty())
     return Change(cmd::SetSchedule(), request.name + " has no schedule now; its snapshots stay");
-  const Result<frontend::Retention> rule = frontend::Retention::Parse(request.text);
-  if (!rule.ok()) return rule.status();
-  if (std::accumulate(rule->counts.begin(), rule->counts.end(), uint64_t{0}) > kMaxScheduled)
-    return Invalid("a schedule keeps at most " + std::to_string(kMaxScheduled) +
-                   " snapshots; lower its numbers");
-  const cmd::SetSchedule set{rule->Text(), static_cast<uint32_t>(request.number)};
+  const Result<Schedule> schedule = ParseSchedule(request.text, "");
+  if (!schedule.ok()) return schedule.status();
+  cmd::SetSchedule set{schedule->keep, static_cast<uint32_t>(request.number)};
+  if (schedule->is_default()) {
+    if (Status s = group.versions().Check(kDefaultScheduleVersion); !s.ok()) return s;
+    set.time = host.UseClock().NowMs() / 1000;
+  }
   return Change(set, "set the schedule of " + request.name + ": " +
                          ScheduleText({set.keep, set.every_seconds}));
 }
 
 }  // namespace
 
-std::string ScheduleText(const Schedule& schedule) {
-  if (schedule.keep.empty()) return "none";
-  if (schedule.every_seconds == 0) return schedule.keep;
-  return schedule.keep + ", every " + absl::FormatDuration(absl::Seconds(schedule.every_seconds));
-}
-
 Operating ChangeSnapshots(const Operation& call, member::HostView& host, member::StoreCopy& group) {
   if (call.request.verb == OperatorRequest::Verb::kSnapshot)
     co_return co_await TakeSnapshotNow(call, host, group);
-  const auto change = PlanChange(call.request, Machine::Of(group.kind_applier()).snapshots());
+  const auto change = PlanChange(call.request, host, group);
   if (!change.ok()) co_return Refused(change.status().message());
   const Status applied =
       co_await ProposeUntilApplied(host.executor(), group.replica(), change->first, call.deadline);
@@ -86,10 +78,11 @@ Operating ChangeSnapshots(const Operation& call, member::HostView& host, member:
 Operating ListSnapshots(const Operation& call, member::HostView&, member::StoreCopy& group) {
   client::Listing list({"NAME", "TAKEN", "KIND", "INODES", "DATA"});
   for (const auto& [number, snapshot] : Machine::Of(group.kind_applier()).snapshots().all()) {
+    const char* const kind = snapshot.scheduled ? "scheduled" : "manual";
     list.Add({monitor::Printable(snapshot.name),
               absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(snapshot.time),
                                absl::UTCTimeZone()),
-              std::string(snapshot.scheduled ? "scheduled" : "manual"),
+              std::string(snapshot.gives_way ? "default" : kind),
               client::CountCell(snapshot.inodes), client::SizeCell(snapshot.data_bytes)});
   }
   co_return Printed(call.request.number != 0 ? client::JsonList("snapshots", list.objects())

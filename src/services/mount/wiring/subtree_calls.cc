@@ -32,6 +32,20 @@ Result<std::string> PresentPath(const View& live, Ino top, const Subtree& subtre
   return folders[node.inode.parent] + subtree.path.substr(subtree.path.rfind('/'));
 }
 
+// By their present paths.
+Result<std::map<std::string, Ino>> FindTops(member::StoreCopy& group) {
+  const View live(group.store(), 0);
+  std::map<Ino, std::string> folders;
+  std::map<std::string, Ino> tops;
+  for (const auto& [top, subtree] : Machine::Of(group.kind_applier()).subtrees()) {
+    if (subtree.path.empty()) continue;
+    const Result<std::string> path = PresentPath(live, top, subtree, folders);
+    if (!path.ok()) return path.status();
+    tops.emplace(*path, top);
+  }
+  return tops;
+}
+
 }  // namespace
 
 Operating ChangeSubtree(const Operation& call, member::HostView& host, member::StoreCopy& group) {
@@ -46,7 +60,8 @@ Operating ChangeSubtree(const Operation& call, member::HostView& host, member::S
                                request.owner ? 0700U : cmd::MakeSubtree::kWithoutOwner,
                                uid,
                                gid,
-                               executor.UnixNanos()};
+                               executor.UnixNanos(),
+                               group.versions().Allows(kParentFoldersVersion)};
   }
   const Status applied =
       co_await ProposeUntilApplied(executor, group.replica(), command, call.deadline);
@@ -58,25 +73,37 @@ Operating ChangeSubtree(const Operation& call, member::HostView& host, member::S
 
 Operating ListSubtrees(const Operation& call, member::HostView&, member::StoreCopy& group) {
   const Machine& machine = Machine::Of(group.kind_applier());
-  const View live(group.store(), 0);
-  std::map<Ino, std::string> folders;
-  std::map<std::string, const Subtree*> sorted;
-  for (const auto& [top, subtree] : machine.subtrees()) {
-    if (subtree.path.empty()) continue;
-    const Result<std::string> path = PresentPath(live, top, subtree, folders);
-    if (!path.ok()) co_return path.status();
-    sorted.emplace(*path, &subtree);
-  }
+  const auto tops = FindTops(group);
+  if (!tops.ok()) co_return tops.status();
   client::Listing list({"PATH", "INODES", "USED", "QUOTA", "STATE"});
-  for (const auto& [path, subtree] : sorted) {
-    const char* const state = path == subtree->path ? "ready" : "moved";
-    list.Add({monitor::Printable(path), client::CountCell(subtree->inodes),
-              client::SizeCell(subtree->used_bytes),
-              client::QuotaCell(static_cast<int64_t>(subtree->quota)),
-              std::string(subtree->joining > 0 ? "incomplete" : state)});
+  for (const auto& [path, top] : *tops) {
+    const Subtree& subtree = machine.subtrees().at(top);
+    const char* const state = path == subtree.path ? "ready" : "moved";
+    list.Add({monitor::Printable(path), client::CountCell(subtree.inodes),
+              client::SizeCell(subtree.used_bytes),
+              client::QuotaCell(static_cast<int64_t>(subtree.quota)),
+              std::string(subtree.joining > 0 ? "incomplete" : state)});
   }
   co_return Printed(call.request.number != 0 ? client::JsonList("subtrees", list.objects())
                                              : list.Table());
+}
+
+Operating DescribeSetup(const Operation&, member::HostView&, member::StoreCopy& group) {
+  const Machine& machine = Machine::Of(group.kind_applier());
+  const auto tops = FindTops(group);
+  if (!tops.ok()) co_return tops.status();
+  OperatorAnswer answer;
+  FileSystemSetup& setup = answer.setup.emplace();
+  setup.schedule = machine.snapshots().state().schedule;
+  for (const auto& [path, top] : *tops) {
+    Node node;
+    const Result<bool> read = ReadRecord(group.store(), KeyOf(Table::kNodes, top.value), &node);
+    if (!read.ok()) co_return read.status();
+    const Subtree& subtree = machine.subtrees().at(top);
+    setup.subtrees.push_back(
+        {path, subtree.path, subtree.quota, {node.inode.uid, node.inode.gid}, subtree.joining > 0});
+  }
+  co_return answer;
 }
 
 }  // namespace cairn::mount
