@@ -39,6 +39,7 @@ NO_PROMISE = {
     "src/services/mount/cleaner/cleaner.h announce_": WAITED_FOR,
     "src/services/mount/cleaner/collector.h open_ fill_ upgrade_": WAITED_FOR,
     "src/services/mount/cleaner/collector.h orphans_ remains_ dead_ floor_ sweep_ clones_ prune_": ONLY_ROOM,
+    "src/services/mount/cleaner/collector.h give_way_": ONLY_ROOM,
     "src/services/mount/cleaner/compactor.h urgent_ compact_": ONLY_ROOM,
     "src/services/mount/wiring/hosted_mounts.cc free_removed_": ONLY_ROOM,
     "src/services/s3/webhooks/dispatcher.h clear_streams_": ONLY_ROOM,

@@ -197,6 +197,8 @@ class Installation(MountCluster):
         for name in ("home", "home:/anna", "clone") if with_files else ():
             mount = self.mounted(name)
             paths = [*mount.path.rglob("*"), *(mount / ".snapshots").rglob("*")]
+            # The default schedule takes one as soon as a recording is opened.
+            paths = [path for path in paths if "/.snapshots/auto-" not in str(path)]
             found |= {f"file {name} {path.relative_to(mount.path)}": summary(path.read_bytes())
                       for path in sorted(paths) if path.is_file()}
             assert mount.unmount() == 0, mount.log_text()
