@@ -1,7 +1,6 @@
 #include "src/operations/stores/volume_command.h"
 
 #include <algorithm>
-#include <chrono>
 #include <initializer_list>
 #include <optional>
 #include <utility>
@@ -15,14 +14,13 @@
 #include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
+#include "src/operations/common/volume_history.h"
 #include "src/operations/stores/local_database.h"
 #include "src/operations/stores/store_command.h"
 #include "src/operations/stores/store_flags.h"
 #include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/output.h"
-#include "src/services/frontend/config/values.h"
 #include "src/services/frontend/etcd/errors.h"
-#include "src/services/volumes/api/keep.h"
 #include "src/services/volumes/format/messages.h"
 #include "src/services/volumes/session/link.h"
 
@@ -34,7 +32,7 @@ constexpr int64_t kNanosInMs = 1'000'000;
 // The flags that `cairn store` lacks.
 struct VolumeFlags {
   std::string link;
-  env::Duration keep{0};  // 0: unchanged
+  uint64_t keep_ms = 0;  // 0: unchanged
   env::Duration max_stale{0};
   std::optional<int64_t> at;
   std::string imported;     // the database that the link file will replace, if any
@@ -42,15 +40,6 @@ struct VolumeFlags {
   bool names_user = false;  // anywhere but in the client file
   bool follows = false;     // the link leaves the rest to its program's client file
 };
-
-Result<env::Duration> ReadLength(const std::string& text) {
-  constexpr env::Duration kLongest = std::chrono::hours(24 * 365 * 10);
-  const bool days = text.ends_with('d');
-  const auto length = config::ParseDuration(days ? text.substr(0, text.size() - 1) + "h" : text);
-  if (!length || *length < env::Duration(0) || *length > kLongest / (days ? 24 : 1))
-    return Invalid(Quoted(text) + " is not a length of time, such as 500ms, 12h or 7d");
-  return *length * (days ? 24 : 1);
-}
 
 Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   VolumeFlags flags;
@@ -61,10 +50,9 @@ Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   flags.follows = call.On("follow-client-file");
   const bool sets_keep = call.Is("keep") && call.operands.size() > 1;
   if (sets_keep || call.Has("keep")) {
-    const Result<env::Duration> keep = ReadLength(sets_keep ? call.operands[1] : call.Get("keep"));
+    const Result<uint64_t> keep = ReadKeepMs(sets_keep ? call.operands[1] : call.Get("keep"));
     if (!keep.ok()) return keep.status();
-    if (*keep < kLeastKeep) return Invalid("the history must be at least 5m long");
-    flags.keep = *keep;
+    flags.keep_ms = *keep;
   }
   if (call.Has("max-stale")) {
     const Result<env::Duration> length = ReadLength(call.Get("max-stale"));
@@ -103,15 +91,6 @@ Status CheckPlaceOfLink(env::FileSystem& files, const std::string& path) {
       " exists and is not a link file; move it away first, or use `cairn volume import`");
 }
 
-std::string LengthInWords(uint64_t ms) {
-  const std::pair<uint64_t, const char*> units[] = {
-      {86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1000, "s"}};
-  for (const auto& [unit, suffix] : units) {
-    if (ms % unit == 0) return std::to_string(ms / unit) + suffix;
-  }
-  return std::to_string(ms) + "ms";
-}
-
 bool IsOnThisMachine(const membership::Url& url) {
   return url.port.empty() || url.host == "localhost" || url.host.starts_with("127.") ||
          url.host.find("::1") <= 1;
@@ -126,10 +105,8 @@ class VolumeClient {
   }
 
   // Returns a line for people.
-  Result<std::string> Keep(env::Duration keep) {
-    const auto keep_ms = static_cast<uint64_t>(keep / env::milliseconds(1));
-    const auto kept =
-        frontend::ParseAnswer<Kept>(Ask(options_, kKeepCall.path, frontend::Serialize(keep_ms)));
+  Result<std::string> Keep(uint64_t keep_ms) {
+    const Result<Kept> kept = KeepHistory(options_, options_.store, keep_ms);
     if (!kept.ok()) return kept.status();
     const std::string line =
         options_.store + " keeps its history for " + LengthInWords(kept->keep_ms);
@@ -149,7 +126,7 @@ class VolumeClient {
     Encode(Request{real_.loop().random().Next() | 1, 1, begin}, &request);
     const auto attempt = client::StreamAttempt(std::string(kSessionPath), request,
                                                client::Client::Requests::kOpen, OutcomeOfBegin);
-    return client::BlockingClient(options_).Search(attempt, {FinalError}).status();
+    return client::BlockingClient(options_).Search(attempt, {FinalErrorInVolume}).status();
   }
 
   Status WriteLink(const std::string& path, const VolumeFlags& flags,
@@ -302,13 +279,7 @@ class VolumeClient {
 
   static Result<std::string> Ask(const client::Options& options, const std::string& path,
                                  const std::string& request) {
-    return client::BlockingClient(options, {FinalError}).Ask(path, request);
-  }
-
-  static std::optional<Status> FinalError(const Status& why) {
-    if (why.code() == StatusCode::kPermissionDenied || etcd::IsEtcdError(why, Reason::kUserEmpty))
-      return Status(why.code(), "this needs the volume's role root; log in with --user");
-    return why.code() == StatusCode::kUnimplemented ? std::nullopt : client::FinalUnlessOutage(why);
+    return client::BlockingClient(options, {FinalErrorInVolume}).Ask(path, request);
   }
 
   // Nothing while the member still works on it.
@@ -354,7 +325,7 @@ Result<int> InVolume(const frontend::Invocation& call, const VolumeFlags& flags,
     if (!password.ok()) return password.status();
     return SayOutcome(volume.SetUser(words[1], words[2], *password));
   }
-  if (call.Is("keep")) return SayOutcome(volume.Keep(flags.keep));
+  if (call.Is("keep")) return SayOutcome(volume.Keep(flags.keep_ms));
   if (Status s = CheckPlaceOfLink(real.env().files, words[1]); !s.ok()) return s;
   // A user of the volume must not be tried on the default store.
   client::Options of_cluster = options;
@@ -386,7 +357,10 @@ Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
       return Status(why.code(), "the volume is made, but you must still run `cairn volume " + verb +
                                     "`: " + why.message());
     };
-    const Status kept = flags.keep.count() == 0 ? OkStatus() : volume.Keep(flags.keep).status();
+    // Only the link file must not get the login of the cluster's root.
+    const client::Options& keeper = of_volume.user.empty() ? options : of_volume;
+    const Status kept =
+        flags.keep_ms == 0 ? OkStatus() : KeepHistory(keeper, made.name(), flags.keep_ms).status();
     const Status linked =
         flags.link.empty() ? OkStatus() : volume.WriteLink(flags.link, flags, options);
     return kept.ok() ? unfinished("link", linked) : unfinished("keep", kept);
