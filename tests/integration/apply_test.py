@@ -80,6 +80,40 @@ class Apply(unittest.TestCase):
         self.assertEqual({old.get("site/k").status, old.send(old.unsigned("GET", "/site/k")).status}, {403})
         self.cluster.client(key=Key("web", "hush-other")).get("site/k").ok()
 
+    def test_it_declares_subtrees_schedules_histories_and_rules_for_events(self):
+        def as_root(*words):
+            done = self.cluster.cairn(*words, "--user=root:hush-root")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
+
+        self.assertRegex(as_root("fs", "subtrees", "home"), r"/anna .* ready\n/teams/sales .* ready")
+        self.assertRegex(as_root("fs", "status", "home"), "schedule +hourly=48,daily=30\n")
+        self.assertIn("for 7d", as_root("volume", "keep", "orders"))
+        receiver = self.enterContext(Receiver())
+        text = CLOSED + f"""
+volumes: {{diary: {{keep: 12h}}}}
+file-systems: {{work: {{schedule: none, subtrees: {{/a/b: {{quota: 1MiB}}}}}}}}
+webhooks: {{told: {{url: '{receiver.url}'}}}}
+buckets: {{inbox: {{events: [{{webhook: told, event: put, suffix: .jpg}}]}}}}
+keys: {{sender: {{secret-env: OTHER}}}}
+"""
+        self.apply(text)
+        wait_for(lambda: self.apply(text, "--dry-run") == UNCHANGED, "each member has reported the stores")
+        s3 = self.cluster.client(key=Key("sender", "hush-other"))
+        for key in ("a.txt", "a.jpg"):
+            s3.put(f"inbox/{key}").ok()
+        self.assertEqual(receiver.wait(1), [("s3:ObjectCreated:Put", "inbox/a.jpg")])
+        for old, new in (("12h", "2d"), ("none", "default"), ("1MiB", "none"), (".jpg", ".png")):
+            text = text.replace(old, new)
+        self.assertEqual(self.apply(text),
+                         "done: set the event rules of the bucket inbox\n"
+                         "done: set the schedule of the file system work to hourly=24,daily=7 (default)\n"
+                         "done: set the quota of the subtree work:/a/b to none\n"
+                         "done: keep the history of the volume diary for 2d\n")
+        wait_for(lambda: self.apply(text, "--dry-run") == UNCHANGED, "nothing differs")
+        as_root("volume", "create", "by-hand", "--keep=3d")
+        self.assertIn("for 3d", as_root("volume", "keep", "by-hand"))
+
     def test_a_wrong_file_names_its_line_and_changes_nothing(self):
         first = CLOSED + "roles: [never]\n"
         for status, section, line, words in (
@@ -93,6 +127,8 @@ class Apply(unittest.TestCase):
                 (2, "users", "a: {password-env: LONG}", "72 bytes"),
                 (2, "keys", "abc: {secret-env: OTHER, buckets: []}", "1 to 100"), (2, "keys", "[a]\n---\na: b", ""),
                 (1, "keys", "abc: {secret-env: OTHER, user: nobody}", "no user"), (1, "volumes", "shop:", "no volume"),
+                (1, "file-systems", "home: {subtrees: [/anna/in]}", "cannot be nested"),
+                (1, "buckets", "abc: {events: {webhook: nobody}}", "no webhook"),
                 (1, "buckets", "photos: {anonymous: download}", "blocks public")):
             self.assertRegex(self.apply(f"{first}{section}:\n  {line}\n", status=status),
                              f"line 4: .*{words}" if words else "line 6: a second document")

@@ -5,6 +5,7 @@
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/retry.h"
+#include "src/operations/common/volume_history.h"
 #include "src/operations/declare/chains.h"
 #include "src/operations/settings/calls.h"
 #include "src/operations/users/user_calls.h"
@@ -12,7 +13,7 @@
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/store_calls.h"
 #include "src/services/frontend/traffic/calls.h"
-#include "src/services/mount/wiring/calls.h"
+#include "src/services/mount/wiring/requests.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/gateway/outcomes.h"
 #include "src/store/alarm/alarms.h"
@@ -96,6 +97,13 @@ Link LinkOf(const catalogpb::Write& write) {
   });
 }
 
+Status CarryOut(const ChangeContents& contents, client::BlockingClient& cluster) {
+  if (const auto* history = std::get_if<ChangeContents::History>(&contents.change))
+    return volumes::KeepHistory(cluster.options(), history->volume, history->keep_ms).status();
+  const auto answer = mount::Perform(cluster, std::get<mount::OperatorRequest>(contents.change));
+  return answer.ok() ? kRefusalIn(*answer) : answer.status();
+}
+
 Status Cannot(const Step& step, const Status& why) {
   return {why.code(), step.where + ": cannot " + (step.text.empty() ? "set this" : step.text) +
                           ": " + why.message()};
@@ -133,6 +141,11 @@ class PlanRunner {
       const Step& step = steps_[i];
       if (const auto* awaited = std::get_if<AwaitStores>(&step.actions.front()))
         return Await(i, awaited->stores);
+      if (const auto* contents = std::get_if<ChangeContents>(&step.actions.front())) {
+        if (const Status s = CarryOut(*contents, cluster_); !s.ok()) return Cannot(step, s);
+        Finish(i);
+        continue;
+      }
       if (step.after != After::kPrevious) chains.emplace_back();
       for (const Action& action : step.actions) chains.back().push_back(LinkFor(i, action));
     }

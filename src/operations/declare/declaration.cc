@@ -1,6 +1,7 @@
 #include "src/operations/declare/declaration.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 
@@ -12,13 +13,16 @@
 #include "src/objects/catalog/events.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/policy.h"
+#include "src/operations/common/volume_history.h"
 #include "src/operations/declare/key_index.h"
 #include "src/operations/declare/yaml_reader.h"
 #include "src/operations/users/limits.h"
 #include "src/operations/users/right.h"
 #include "src/services/frontend/config/plain_text.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/mount/wiring/requests.h"
 #include "src/services/s3/config/s3_flags.h"
+#include "src/services/s3/gateway/events.h"
 #include "src/services/s3/gateway/policy_document.h"
 #include "src/services/s3/gateway/settings.h"
 #include "src/services/s3/protocol/names.h"
@@ -41,6 +45,13 @@ struct Section {
   size_t limit;  // of a cluster
   std::map<std::string, size_t> place_of;
 };
+
+// It knows mc's short names.
+std::string FullEventName(std::string_view word) {
+  if (word == "put") return "s3:ObjectCreated:*";
+  if (word == "delete") return "s3:ObjectRemoved:*";
+  return word == "get" ? "s3:ObjectAccessed:*" : std::string(word);
+}
 
 class FileReader : private YamlReader {
  public:
@@ -209,8 +220,55 @@ class FileReader : private YamlReader {
     user->limit = *limit;
   }
 
+  // A comma would end a rule within braces, so it may also be a map, such as {hourly: 24, daily: 7}.
+  void ReadSchedule(const Item& item, Store* store) {
+    std::vector<std::string> rule;
+    std::string every;
+    if (item.value.IsMap()) {
+      const Fields fields = FieldsOf(item, "last hourly daily weekly monthly yearly keep every");
+      for (const auto& [name, part] : fields.items) {
+        if (name == "every") {
+          every = Text(part);
+        } else {
+          rule.push_back((name == "keep" ? "" : name + "=") + Text(part));
+        }
+      }
+    } else {
+      for (const Item& part : List(&item)) rule.push_back(Text(part));
+    }
+    const Result<mount::Schedule> schedule = mount::ParseSchedule(Join(rule, ","), every);
+    if (!schedule.ok()) return Check(item, schedule.status());
+    store->schedule = {*schedule, Where(item)};
+  }
+
+  void ReadSubtree(const Item& item, Store* store) {
+    const Fields fields = FieldsOf(item, "quota owner");
+    Subtree& subtree = store->subtrees.emplace_back();
+    subtree.name = mount::ParseSubtreePath(item.name).value_or("");
+    subtree.where = Where(item);
+    if (subtree.name.empty() || !IsUtf8(subtree.name))
+      Refuse(item,
+             Quoted(item.name) +
+                 " cannot be a subtree; write a path such as /anna, without a comma or a star");
+    subtree.quota = Quota(fields["quota"]);
+    if (const Item* given = fields["owner"]) {
+      const Result<mount::SubtreeOwner> owner = mount::ParseOwner(Text(*given));
+      if (!owner.ok()) return Check(*given, owner.status());
+      subtree.owner = *owner;
+    }
+  }
+
+  void ReadHistory(const Item& item, Store* store) {
+    const Result<uint64_t> keep_ms = volumes::ReadKeepMs(Text(item));
+    if (!keep_ms.ok()) return Check(item, keep_ms.status());
+    store->keep_ms = {*keep_ms, Where(item)};
+  }
+
   void ReadStore(const Item& item, Store::Kind kind) {
-    const Fields fields = FieldsOf(item, kind == Store::Kind::kKeys ? "quota sharded" : "quota");
+    // By Store::Kind.
+    constexpr auto kSettings =
+        std::to_array<std::string_view>({"quota sharded", "quota keep", "quota schedule subtrees"});
+    const Fields fields = FieldsOf(item, kSettings.at(static_cast<size_t>(kind)));
     Check(item, placement::CheckName(item.name));
     if (item.name == placement::kDefaultStore || item.name == "files" || item.name == "zookeeper")
       Refuse(item, "the cluster needs the name " + Quoted(item.name) + " itself; choose another");
@@ -218,6 +276,9 @@ class FileReader : private YamlReader {
     store.kind = kind;
     store.quota = Quota(fields["quota"]);
     store.sharded = Bool(fields["sharded"]);
+    if (const Item* keep = fields["keep"]) ReadHistory(*keep, &store);
+    if (const Item* schedule = fields["schedule"]) ReadSchedule(*schedule, &store);
+    for (const Item& subtree : Entries(fields["subtrees"])) ReadSubtree(subtree, &store);
   }
 
   void ReadWebhook(const Item& item) {
@@ -273,10 +334,48 @@ class FileReader : private YamlReader {
     if (setting.ByteSizeLong() > objects::kMaxSettingBytes) Refuse(*item, "the rules are too long");
   }
 
+  // Its settings are the flags of `mc event add`.
+  void ReadEventRule(const Item& item, catalogpb::EventRules::Rule* rule) {
+    const Fields fields = FieldsOf(item, "webhook event prefix suffix id");
+    const auto text = [&](const char* name) {
+      return fields[name] != nullptr ? Text(*fields[name]) : "";
+    };
+    rule->set_webhook(text("webhook"));
+    if (rule->webhook().empty()) Refuse(item, "a rule for events needs a webhook");
+    rule->set_arn("arn:minio:sqs::" + rule->webhook() + ":webhook");
+    rule->set_id(text("id"));
+    catalogpb::EventFilter* filter = rule->mutable_filter();
+    filter->set_prefix(text("prefix"));
+    filter->set_suffix(text("suffix"));
+    if (std::max(filter->prefix().size(), filter->suffix().size()) > objects::kMaxKeyBytes)
+      Refuse(item, "the prefix or the suffix is longer than a key can be");
+    CheckS3(item, s3::RemoveWildcards(filter));
+    const auto add = [&](const Item& at, std::string_view words) {
+      for (const std::string_view word : SplitList(words)) {
+        rule->add_names(FullEventName(word));
+        CheckS3(at, s3::AddEventName(FullEventName(word), filter));
+      }
+    };
+    if (fields["event"] == nullptr) add(item, "put,delete");
+    for (const Item& each : List(fields["event"])) add(each, Text(each));
+    if (filter->kinds() == 0) Refuse(item, "none of these events ever happens; add put or delete");
+  }
+
+  void ReadEventRules(const Item& item, Bucket* bucket) {
+    catalogpb::EventChange change;
+    catalogpb::EventRules& rules = *change.mutable_set_rules();
+    for (const Item& rule : List(&item)) ReadEventRule(rule, rules.add_rules());
+    if (rules.rules_size() > objects::kMaxEventRules)
+      Refuse(item, "a bucket has at most " + std::to_string(objects::kMaxEventRules) +
+                       " rules for events");
+    if (change.ByteSizeLong() > objects::kMaxSettingBytes) Refuse(item, "the rules are too long");
+    bucket->events = {rules, Where(item)};
+  }
+
   void ReadBucket(const Item& item) {
     const Fields fields = FieldsOf(item,
                                    "account quota versioning object-lock block-public-access "
-                                   "anonymous policy policy-file lifecycle cors");
+                                   "anonymous policy policy-file lifecycle cors events");
     CheckS3(item, s3::CheckBucketName(item.name));
     Bucket& bucket = Add(item, buckets_);
     if (const Item* account = fields["account"])
@@ -292,6 +391,7 @@ class FileReader : private YamlReader {
     }
     ReadRules(fields["lifecycle"], catalogpb::Setting::LIFECYCLE, &bucket);
     ReadRules(fields["cors"], catalogpb::Setting::CORS, &bucket);
+    if (const Item* events = fields["events"]) ReadEventRules(*events, &bucket);
   }
 
   void ReadGrants(const Item& item, catalogpb::AccessKey* key) {

@@ -13,6 +13,7 @@
 
 #include "proto/cairn/objects.pb.h"
 #include "src/base/status.h"
+#include "src/services/mount/wiring/calls.h"
 #include "src/store/auth/directory.h"
 #include "src/store/auth/limit.h"
 
@@ -23,6 +24,13 @@ struct Named {
   std::string where;  // for errors, such as "a.yml, line 3"
 };
 
+// A setting that may fail by itself.
+template <class Value>
+struct AtLine {
+  Value value;
+  std::string where;
+};
+
 struct Bucket : Named {
   std::optional<std::string> account;
   std::optional<uint64_t> quota;  // 0: none
@@ -30,6 +38,7 @@ struct Bucket : Named {
   std::optional<catalogpb::Policy> policy;  // empty: the bucket is private
   bool keeps_own_policy = false;            // `policy` replaces only one from AnonymousPolicy
   std::vector<catalogpb::Setting> settings;
+  std::optional<AtLine<catalogpb::EventRules>> events = {};
 };
 
 struct Key : Named {
@@ -60,6 +69,12 @@ struct User : Role {
   std::optional<auth::LimitChange> limit = {};
 };
 
+// Its name is its path, in the normal form.
+struct Subtree : Named {
+  std::optional<uint64_t> quota;  // 0: none
+  std::optional<mount::SubtreeOwner> owner;
+};
+
 // Also a volume or a file system. They share their names.
 struct Store : Named {
   enum class Kind : uint8_t { kKeys, kVolume, kFileSystem };
@@ -67,6 +82,11 @@ struct Store : Named {
   Kind kind = Kind::kKeys;
   std::optional<uint64_t> quota;  // 0: none
   std::optional<bool> sharded;
+
+  std::optional<AtLine<uint64_t>> keep_ms = {};  // of a volume
+  // These two are of a file system.
+  std::optional<AtLine<mount::Schedule>> schedule = {};
+  std::vector<Subtree> subtrees = {};
 };
 
 struct ClusterSettings {

@@ -70,5 +70,45 @@ TEST_F(DeclarationTest, NamesAndIdsAreComparedWithThoseOfEarlierFiles) {
   }
 }
 
+TEST_F(DeclarationTest, AScheduleMayBeWrittenInSeveralWays) {
+  for (const std::string text : {"daily=7, hourly=2", "[hourly=2, daily=7]",
+                                 "{hourly: 2, daily: 7}", "{keep: 'hourly=2,daily=7'}"}) {
+    all_ = {};
+    ASSERT_EQ(Read("file-systems:\n  home:\n    schedule: " + text), "") << text;
+    EXPECT_EQ(all_.stores.at(0).schedule.value().value.keep, "hourly=2,daily=7");
+  }
+  all_ = {};
+  ASSERT_EQ(Read("file-systems: {a: {schedule: none}, b: {schedule: default}, c: {}}"), "");
+  EXPECT_EQ(all_.stores.at(0).schedule.value().value, mount::Schedule());
+  EXPECT_TRUE(all_.stores.at(1).schedule.value().value.is_default());
+  EXPECT_FALSE(all_.stores.at(2).schedule);
+}
+
+TEST_F(DeclarationTest, AWrongSettingOfAStoreOrOfEventsNamesItsLine) {
+  const struct {
+    std::string section, line, words;
+  } cases[] = {{"file-systems", "schedule: often", "hourly=24"},
+               {"file-systems", "schedule:", "needs one plain value"},
+               {"file-systems", "schedule: daily=901", "at most 900"},
+               {"file-systems", "schedule: {every: 1h}", "keeps nothing"},
+               {"file-systems", "schedule: {daily: 1, every: 5}", "such as 15m"},
+               {"file-systems", "subtrees: [/]", "cannot be a subtree"},
+               {"file-systems", "subtrees: [/a/../b]", "cannot be a subtree"},
+               {"file-systems", "subtrees: {/a: {owner: anna}}", "1000:1000"},
+               {"file-systems", "keep: 7d", "it takes quota, schedule, subtrees"},
+               {"volumes", "keep: 1m", "at least 5m"},
+               {"volumes", "keep: 7", "such as 500ms, 12h or 7d"},
+               {"buckets", "events: [{event: put}]", "needs a webhook"},
+               {"buckets", "events: [{webhook: w, event: putt}]", "there is no event"},
+               {"buckets", "events: [{webhook: w, event: get}]", "ever happens"},
+               {"buckets", "events: [{webhook: w, prefix: 'a*b'}]", "has a wildcard"}};
+  for (const auto& each : cases) {
+    all_ = {};
+    const std::string error = Read(each.section + ":\n  name:\n    " + each.line);
+    EXPECT_THAT(error, testing::StartsWith("a.yml, line 3: ")) << each.line;
+    EXPECT_THAT(error, HasSubstr(each.words));
+  }
+}
+
 }  // namespace
 }  // namespace cairn::declare::declaration_test

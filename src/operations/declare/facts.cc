@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/base/invalid.h"
+#include "src/cluster/placement/store_map.h"
 #include "src/objects/catalog/commands.h"
 #include "src/objects/catalog/default_key.h"
+#include "src/operations/common/volume_history.h"
 #include "src/operations/declare/chains.h"
 #include "src/operations/settings/calls.h"
 #include "src/operations/users/user_calls.h"
@@ -14,6 +17,7 @@
 #include "src/services/frontend/etcd/errors.h"
 #include "src/services/frontend/store_calls.h"
 #include "src/services/frontend/traffic/calls.h"
+#include "src/services/mount/machine/commands.h"
 #include "src/services/objects/verbs.h"
 #include "src/services/s3/wiring/webhook_command.h"
 #include "src/store/auth/rights.h"
@@ -122,6 +126,38 @@ Status CompareSettings(const ClusterSettings& settings, BlockingClient& cluster,
   return OkStatus();
 }
 
+Status ReadContents(const Store& wanted, const cairnpb::Store& present, BlockingClient& cluster,
+                    ContentFacts* facts) {
+  if (wanted.keep_ms && present.kind() == placement::kVolumeKind && present.has_leader()) {
+    const Result<volumes::Kept> kept = volumes::KeepHistory(cluster.options(), wanted.name, 0);
+    if (kept.ok()) facts->keep_ms[wanted.name] = kept->keep_ms;
+    return kept.status();
+  }
+  if (present.kind() != mount::kStoreKind || (!wanted.schedule && wanted.subtrees.empty()))
+    return OkStatus();
+  const auto answer =
+      cluster.Ask(mount::kOperatorCall, {mount::OperatorRequest::Verb::kSetup, wanted.name});
+  if (!answer.ok()) return answer.status();
+  if (!answer->setup) return Invalid(answer->refusal);
+  facts->file_systems[wanted.name] = *answer->setup;
+  return OkStatus();
+}
+
+Status ReadStores(const Declaration& all, BlockingClient& cluster, Facts* facts) {
+  if (all.stores.empty()) return OkStatus();
+  const Result<cairnpb::StoreList> list = ListStores(cluster);
+  if (!list.ok()) return list.status();
+  facts->stores = *list;
+  const StoresByName listed(*list);
+  for (const Store& wanted : all.stores) {
+    const cairnpb::Store* present = listed.Find(wanted.name);
+    if (present == nullptr) continue;
+    if (const Status s = ReadContents(wanted, *present, cluster, &facts->contents); !s.ok())
+      return {s.code(), wanted.where + ": " + s.message()};
+  }
+  return OkStatus();
+}
+
 Status ReadWebhooks(const Declaration& all, BlockingClient& cluster, ObjectFacts* facts) {
   catalogpb::Read read;
   read.mutable_events()->set_webhooks(true);
@@ -152,6 +188,11 @@ void AskForSettings(const Bucket& wanted, BucketFacts* facts, std::vector<Chain>
     };
     chains->push_back({CatalogLink(read, take)});
   }
+  if (!wanted.events) return;
+  read.mutable_events()->set_rules(true);
+  chains->push_back({CatalogLink(read, [facts](const catalogpb::ReadReply& reply) {
+    facts->events = reply.event_answer().rules();
+  })});
 }
 
 // Lists the keys, and adds the calls that try their secrets.
@@ -220,11 +261,7 @@ Result<Facts> ReadFacts(const Declaration& all, BlockingClient& cluster) {
   Facts facts;
   if (Status s = ReadUsers(all, cluster, &facts.users); !s.ok()) return s;
   if (Status s = CompareSettings(all.settings, cluster, &facts.settings); !s.ok()) return s;
-  if (!all.stores.empty()) {
-    const Result<cairnpb::StoreList> list = ListStores(cluster);
-    if (!list.ok()) return list.status();
-    facts.stores = *list;
-  }
+  if (Status s = ReadStores(all, cluster, &facts); !s.ok()) return s;
   if (Status s = ReadObjects(all, cluster, &facts.objects); !s.ok()) return s;
   return facts;
 }

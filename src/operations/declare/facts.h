@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proto/cairn/stores.pb.h"
@@ -36,6 +37,7 @@ struct BucketFacts {
   catalogpb::Bucket bucket;  // without an id if it is missing
   std::string policy;
   std::map<catalogpb::Setting::Kind, catalogpb::Setting> settings;
+  catalogpb::EventRules events = {};
 };
 
 struct ObjectFacts {
@@ -48,11 +50,33 @@ struct ObjectFacts {
   bool default_key_works = false;
 };
 
+// By the names of the stores. They lack those that do not exist, and volumes without a leader.
+struct ContentFacts {
+  std::map<std::string, mount::FileSystemSetup> file_systems;
+  std::map<std::string, uint64_t> keep_ms;
+};
+
 struct Facts {
   UserFacts users;
   SettingFacts settings;
   cairnpb::StoreList stores;
   ObjectFacts objects;
+  ContentFacts contents = {};
+};
+
+// The list outlives it.
+class StoresByName {
+ public:
+  explicit StoresByName(const cairnpb::StoreList& list) {
+    for (const cairnpb::Store& store : list.stores()) stores_.emplace(store.name(), &store);
+  }
+  const cairnpb::Store* Find(const std::string& name) const {
+    const auto found = stores_.find(name);
+    return found != stores_.end() ? found->second : nullptr;
+  }
+
+ private:
+  std::map<std::string_view, const cairnpb::Store*> stores_;
 };
 
 // These change nothing.

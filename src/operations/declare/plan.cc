@@ -18,6 +18,8 @@ Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& l
   }
   if (Status s = PlanStores(all, facts.stores, &plan); !s.ok()) return s;
   if (Status s = PlanObjects(all, facts.objects, &plan); !s.ok()) return s;
+  // These come last, so that a volume whose members are down holds up nothing else.
+  if (Status s = PlanContents(all, facts.contents, &plan); !s.ok()) return s;
   return plan;
 }
 

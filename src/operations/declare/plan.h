@@ -33,8 +33,16 @@ struct ChangeStore {
 struct AwaitStores {
   std::vector<Store> stores;
 };
+// It needs another login, or many calls. So such steps run one after another, in a stage of their own.
+struct ChangeContents {
+  struct History {
+    std::string volume;
+    uint64_t keep_ms = 0;
+  };
+  std::variant<History, mount::OperatorRequest> change;
+};
 using Action = std::variant<AuthCall, CloseCluster, ChangeSettings, ChangeStore, AwaitStores,
-                            catalogpb::Write, auth::LimitChange>;
+                            ChangeContents, catalogpb::Write, auth::LimitChange>;
 
 // The earlier steps that a step must wait for.
 enum class After : uint8_t {
@@ -85,6 +93,7 @@ const Store* FirstNotServing(const cairnpb::StoreList& list, const std::vector<S
 Status PlanUsers(const Declaration& all, const UserFacts& facts, const Login& login, Plan* plan);
 Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* plan);
 Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan);
+Status PlanContents(const Declaration& all, const ContentFacts& facts, Plan* plan);
 
 inline Status Conflict(const Named& thing, const std::string& why) {
   return Invalid(thing.where + ": " + why);

@@ -66,6 +66,7 @@ class ObjectsPlanner {
       *write.mutable_events()->mutable_set_webhook() = wanted.webhook;
       plan_.BeginChain();
       plan_.Add(wanted, verb + " the webhook " + wanted.name, write);
+      webhooks_.insert(wanted.name);
     }
     return CheckRoomFor(webhooks, facts_.webhook_names, objects::kMaxWebhooks, "webhooks");
   }
@@ -97,6 +98,7 @@ class ObjectsPlanner {
              setting.cors().empty() ? "set the lifecycle rules of" : "set the CORS rules of",
              write);
     }
+    if (Status s = PlanEvents(wanted, stored.events); !s.ok()) return s;
     if (present.restore().running() && plan_.steps.size() > earlier_steps)
       return Conflict(wanted,
                       "the bucket is being restored; finish that, or run `cairn bucket unlock`");
@@ -223,6 +225,22 @@ class ObjectsPlanner {
     return OkStatus();
   }
 
+  Status PlanEvents(const Bucket& wanted, const catalogpb::EventRules& present) {
+    if (!wanted.events) return OkStatus();
+    const catalogpb::EventRules& rules = wanted.events->value;
+    for (const catalogpb::EventRules::Rule& rule : rules.rules()) {
+      if (!webhooks_.contains(rule.webhook()))
+        return Invalid(wanted.events->where + ": there is no webhook " + Quoted(rule.webhook()) +
+                       "; declare it under `webhooks`");
+    }
+    if (AreEqual(present, rules)) return OkStatus();
+    catalogpb::Write write;
+    *write.mutable_events()->mutable_set_rules() = rules;
+    Change(wanted, rules.rules().empty() ? "remove the event rules of" : "set the event rules of",
+           write);
+    return OkStatus();
+  }
+
   Status PlanKey(const Key& wanted, const catalogpb::AccessKey* present) {
     const bool exists = present != nullptr;
     if (exists && !present->chosen() && present->id() != wanted.key.id())
@@ -242,6 +260,7 @@ class ObjectsPlanner {
 
   const ObjectFacts& facts_;
   Plan& plan_;
+  std::set<std::string> webhooks_ = facts_.webhook_names;  // also those that the plan creates
 };
 
 }  // namespace
@@ -253,10 +272,11 @@ Status PlanObjects(const Declaration& all, const ObjectFacts& facts, Plan* plan)
   ObjectsPlanner planner(facts, plan);
   plan->BeginStage();
   if (Status s = planner.PlanWebhooks(all.webhooks); !s.ok()) return s;
+  plan->BeginStage();  // rules for events need their webhooks
   for (const Bucket& bucket : all.buckets) {
     if (Status s = planner.PlanBucket(bucket); !s.ok()) return s;
   }
-  // Keys come last, so a client whose key works also finds its buckets.
+  // Keys come later, so a client whose key works also finds its buckets.
   return all.mentions_keys() ? planner.PlanKeys(all) : OkStatus();
 }
 

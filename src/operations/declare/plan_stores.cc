@@ -1,6 +1,5 @@
 // Plans stores, volumes and file systems.
 #include <array>
-#include <map>
 
 #include "proto/cairn/stores.pb.h"
 #include "src/cluster/placement/limits.h"
@@ -18,20 +17,6 @@ struct StoreKind {
 constexpr auto kStoreKinds = std::to_array<StoreKind>({{placement::kEtcdKind, "store"},
                                                        {placement::kVolumeKind, "volume"},
                                                        {"file_system", "file system"}});
-
-class StoresByName {
- public:
-  explicit StoresByName(const cairnpb::StoreList& list) {
-    for (const cairnpb::Store& store : list.stores()) stores_.emplace(store.name(), &store);
-  }
-  const cairnpb::Store* Find(const std::string& name) const {
-    const auto found = stores_.find(name);
-    return found != stores_.end() ? found->second : nullptr;
-  }
-
- private:
-  std::map<std::string_view, const cairnpb::Store*> stores_;
-};
 
 size_t CountNamedStores(const cairnpb::StoreList& list) {
   size_t count = 0;

@@ -67,6 +67,11 @@ class ApplyPlanTest : public testing::Test {
     return store;
   }
 
+  mount::FileSystemSetup& HaveFileSystem(const std::string& name) {
+    HaveStore(name).set_kind("file_system");
+    return facts_.contents.file_systems[name];
+  }
+
   BucketFacts& HaveBucket(const std::string& name) {
     facts_.objects.bucket_names.insert(name);
     BucketFacts& made = facts_.objects.buckets[name];
@@ -198,6 +203,83 @@ TEST_F(ApplyPlanTest, AStoreWithoutALeaderIsNotAwaited) {
   EXPECT_THAT(Texts(), ElementsAre(StartsWith("set the quota"), ""));
   shop.clear_leader();
   EXPECT_THAT(Texts(), ElementsAre(StartsWith("set the quota")));
+}
+
+TEST_F(ApplyPlanTest, TheContentsOfStoresComeLastAndOnlyOnce) {
+  Declare(R"(
+volumes: {orders: {keep: 168h}}
+file-systems:
+  home:
+    schedule: {daily: 30, hourly: 48, every: 15m}
+    subtrees: {/anna: {quota: 1GiB, owner: 1000:100}, teams/x/: {}}
+buckets: [photos]
+)");
+  EXPECT_THAT(
+      Texts(),
+      ElementsAre(
+          "create the volume orders", "create the file system home", "", "create the bucket photos",
+          "set the schedule of the file system home to hourly=48,daily=30, every 15m",
+          "create the subtree home:/anna with the quota 1 GiB", "create the subtree home:/teams/x",
+          "keep the history of the volume orders for 7d"));
+  HaveStore("orders").set_kind(std::string(placement::kVolumeKind));
+  HaveBucket("photos");
+  facts_.contents.keep_ms["orders"] = uint64_t{7} * 86'400'000;
+  mount::FileSystemSetup& home = HaveFileSystem("home");
+  home = {{"hourly=48,daily=30", 900},
+          {{"/anna", "/anna", 1 << 30, {1000, 100}}, {"/teams/x", "/teams/x", 5}}};
+  EXPECT_THAT(Texts(), IsEmpty());
+  EXPECT_THAT(Planned().warnings, IsEmpty());
+
+  home.subtrees[0] = {"/anna", "/anna", 5, {7, 7}};
+  home.subtrees[1].incomplete = true;
+  EXPECT_THAT(Texts(), ElementsAre("set the quota of the subtree home:/anna to 1 GiB",
+                                   "complete the subtree home:/teams/x"));
+  EXPECT_THAT(Planned().warnings, ElementsAre(HasSubstr("home:/anna keeps the owner 7:7")));
+}
+
+TEST_F(ApplyPlanTest, AMovedSubtreeIsNotReplaced) {
+  HaveFileSystem("home").subtrees = {{"/archive/x", "/teams/x"}};
+  Declare("file-systems: {home: {subtrees: [/teams/x]}}");
+  EXPECT_THAT(Texts(), IsEmpty());
+  EXPECT_THAT(Planned().warnings, ElementsAre(HasSubstr("was moved to \"/archive/x\"")));
+  Declare("file-systems: {home: {subtrees: [/archive/x]}}");
+  EXPECT_THAT(Texts(), ElementsAre("confirm the path of the subtree home:/archive/x"));
+}
+
+TEST_F(ApplyPlanTest, SubtreesCannotBeNested) {
+  HaveFileSystem("home").subtrees = {{"/a/b", "/a/b"}, {"/a-z", "/a-z"}};
+  const auto refusal = [this](const std::string& paths) {
+    Declare("file-systems:\n  home:\n    subtrees: [" + paths + "]");
+    return Refusal();
+  };
+  EXPECT_EQ(refusal("/a/bc, /a/b, /a-"), "");
+  for (const char* paths : {"/a", "/a/b/c/d", "/n, /n/m", "/n/m, /n"})
+    EXPECT_THAT(refusal(paths), HasSubstr("cannot be nested")) << paths;
+  EXPECT_EQ(refusal("/n, n/"), "a.yml, line 3: \"/n\" comes twice");
+}
+
+TEST_F(ApplyPlanTest, RulesForEventsWaitForTheirWebhook) {
+  const std::string bucket = "buckets: {photos: {events: [{webhook: thumbs, suffix: '*.jpg'}]}}\n";
+  Declare(bucket);
+  BucketFacts& photos = HaveBucket("photos");
+  EXPECT_THAT(Refusal(), StartsWith("a.yml, line 1: there is no webhook \"thumbs\""));
+  Declare(bucket + "webhooks: {thumbs: {url: 'http://127.0.0.1:1/'}}");
+  ASSERT_THAT(Texts(),
+              ElementsAre("create the webhook thumbs", "set the event rules of the bucket photos"));
+  const Step step = Planned().steps.back();
+  EXPECT_EQ(step.after, After::kAll);
+
+  photos.events = std::get<catalogpb::Write>(step.actions.at(0)).events().set_rules();
+  EXPECT_EQ(photos.events.rules(0).filter().suffix(), ".jpg");
+  EXPECT_THAT(photos.events.rules(0).names(),
+              ElementsAre("s3:ObjectCreated:*", "s3:ObjectRemoved:*"));
+  facts_.objects.webhook_names = {"thumbs"};
+  for (const std::string& text : {bucket, std::string("buckets: [photos]")}) {
+    Declare(text);
+    EXPECT_THAT(Texts(), IsEmpty());
+  }
+  Declare("buckets: {photos: {events: []}}");
+  EXPECT_THAT(Texts(), ElementsAre("remove the event rules of the bucket photos"));
 }
 
 TEST_F(ApplyPlanTest, AShardedStoreNeedsRoomForItsShard) {
