@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -58,12 +59,17 @@ class ServerImpl final : public Server {
 
   Result<env::Address> ListenFor(std::string site, const env::Address& address) override {
     Result<std::unique_ptr<env::Listener>> listener = context_.env.network.Listen(
-        address, [this, site = std::move(site)](std::unique_ptr<env::Stream> stream) {
-          Accept(std::move(stream), site);
-        });
+        address,
+        [this, site](std::unique_ptr<env::Stream> stream) { Accept(std::move(stream), site); });
     if (!listener.ok()) return listener.status();
-    listeners_.push_back(*std::move(listener));
-    return listeners_.back()->BoundTo();
+    return listeners_.emplace(std::move(site), *std::move(listener))->second->BoundTo();
+  }
+
+  void StopListeningFor(const std::string& site) override {
+    if (listeners_.erase(site) == 0) return;
+    for (Connection* connection : InOrder()) {
+      if (connection->site() == site) connection->Close();
+    }
   }
 
   void Shutdown(env::Duration grace, env::Task done) override {
@@ -190,7 +196,7 @@ class ServerImpl final : public Server {
   }
 
   ServerContext context_;
-  std::vector<std::unique_ptr<env::Listener>> listeners_;
+  std::multimap<std::string, std::unique_ptr<env::Listener>> listeners_;  // by site
   struct Accepted {
     uint64_t number = 0;
     std::unique_ptr<Connection> connection;

@@ -384,6 +384,8 @@ class Server : public Routes {
   Result<env::Address> Listen(const env::Address& address) { return ListenFor({}, address); }
   // All requests to this address name `site`.
   virtual Result<env::Address> ListenFor(std::string site, const env::Address& address) = 0;
+  // Closes those addresses again, and the connections that have come through them.
+  virtual void StopListeningFor(const std::string& site) = 0;
   // Stops accepting connections and notifies the clients with two GOAWAYs. Calls may finish until
   // `grace` has passed. Then all connections are closed, and `done` runs.
   virtual void Shutdown(env::Duration grace, env::Task done) = 0;

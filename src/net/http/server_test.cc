@@ -28,6 +28,19 @@ TEST_F(ServerTest, UnaryCall) {
   EXPECT_EQ(last_deadline_, env::Time::Never());
 }
 
+TEST_F(ServerTest, TheAddressOfASiteClosesWithItsConnections) {
+  const auto other = Raw();
+  const env::Address usual = address_;
+  address_ = server_->ListenFor("shop", {"127.0.0.1:0"}).value();
+  const auto of_shop = Raw();
+  address_ = usual;
+  ASSERT_TRUE(Until([&] { return server_->stats().connections == 2; }));
+  server_->StopListeningFor("shop");
+  EXPECT_TRUE(Until([&] { return of_shop->closed; }));
+  EXPECT_EQ(Call(*Client(), "/t.T/Echo", "alive").message, "alive");
+  EXPECT_FALSE(other->closed);
+}
+
 TEST_F(ServerTest, ManyCallsAtOnceEachGetsItsOwnAnswer) {
   auto client = Client();
   const ClientMethod echo = client->AddMethod("/t.T/Echo");

@@ -38,6 +38,7 @@ class Forwarder final : private Forwarding {
   void AddHttp(std::string prefix, HttpRoute::Body body, HttpRoute* route);
   // The main loop listens at `address` already. `bound` is that of its socket.
   void Listen(uint32_t port, std::string site, const env::Address& address, env::Address bound);
+  void StopListeningFor(const std::string& site) { server_->StopListeningFor(site); }
   void Accept(uint32_t port, std::unique_ptr<env::Stream> stream, bool crowded);
   // Like LoopServer's.
   void AllowOnLanes(size_t method);

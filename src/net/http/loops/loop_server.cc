@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -122,11 +123,15 @@ class LoopServerImpl final : public LoopServer {
     env::Network& network = wrapped_ != nullptr ? *wrapped_ : outlet_;
     auto listener = network.Listen(address, [](std::unique_ptr<env::Stream>) {});
     if (!listener.ok()) return listener.status();
-    listeners_.push_back(*std::move(listener));
     PostToAll([port, site, address, bound = outlet_.last_bound()](Forwarder& forwarder) {
       forwarder.Listen(port, site, address, bound);
     });
-    return listeners_.back()->BoundTo();
+    return listeners_.emplace(std::move(site), *std::move(listener))->second->BoundTo();
+  }
+
+  void StopListeningFor(const std::string& site) override {
+    if (listeners_.erase(site) == 0) return;
+    PostToAll([site](Forwarder& forwarder) { forwarder.StopListeningFor(site); });
   }
 
   void Shutdown(env::Duration grace, env::Task done) override {
@@ -230,7 +235,7 @@ class LoopServerImpl final : public LoopServer {
   std::deque<LoopHandle>& handles_ = main_.handles;
   Outlet outlet_;
   std::unique_ptr<env::Network> wrapped_;  // only listens; it never gets a connection
-  std::vector<std::unique_ptr<env::Listener>> listeners_;
+  std::multimap<std::string, std::unique_ptr<env::Listener>> listeners_;  // by site
   uint32_t last_port_ = 0;
   size_t chosen_ = 0;
 };
