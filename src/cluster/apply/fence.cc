@@ -24,7 +24,9 @@ bool AddsOrRemovesStore(const alarm::Alarms& alarms, std::string_view body) {
     return create->name != create->kind || RoleOfFence(alarms) != SiteRole::kStandby;
   return std::holds_alternative<placement::Remove>(*change) ||
          std::holds_alternative<placement::MakeSharded>(*change) ||
-         std::holds_alternative<placement::SetQuota>(*change);
+         std::holds_alternative<placement::SetQuota>(*change) ||
+         std::holds_alternative<placement::SetPort>(*change) ||
+         std::holds_alternative<placement::Reseed>(*change);
 }
 
 }  // namespace

@@ -43,6 +43,15 @@ TEST_F(SiteTest, TheRecordAndTheFirstGroupsFenceChangeInOneEntry) {
   EXPECT_NE(Site().Become(SiteRole::kHandingOver).fence, hand_over.fence);
 }
 
+TEST_F(SiteTest, TheFenceKeepsThePortAndTheStateOfAStore) {
+  ASSERT_EQ(Apply(Site().Become(SiteRole::kHandingOver)), OkStatus());
+  for (const placement::MapCommand& change : std::vector<placement::MapCommand>{
+           placement::SetPort{GroupId(2), 2401}, placement::Reseed{GroupId(2), {{NodeId(1)}}, 1}}) {
+    EXPECT_TRUE(
+        FenceRefuses(alarms_, command::Kind::kStoreMap, placement::EncodeMapCommand(change)));
+  }
+}
+
 TEST_F(SiteTest, ARestoredRecordDoesNotCount) {
   ASSERT_EQ(Apply(Site().Become(SiteRole::kHandingOver)), OkStatus());
   EXPECT_EQ(Site(8).role, SiteRole::kActive);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "src/cluster/placement/map_records.h"
@@ -41,7 +42,12 @@ void CheckInvariants(mvcc::Audit& audit, const mvcc::Store& store) {
   const StoreMap map = records.Read();
   audit.RequireNoFall(map.version(), "the map's version never falls");
   audit.RequireNoFall(map.last_group().value, "the last group never falls");
-  for (const auto& [group, record] : map.all()) AuditStore(audit, map, record);
+  std::set<uint16_t> ports;
+  for (const auto& [group, record] : map.all()) {
+    AuditStore(audit, map, record);
+    audit.Require(record.port == 0 || (!record.is_shard() && ports.insert(record.port).second),
+                  "a port belongs to one whole store", record.name);
+  }
 
   size_t names = 0;
   store.VisitSystem("store/", [&](std::string_view key, std::string_view group) {

@@ -26,6 +26,8 @@ void Fields(auto& io, Is<SetBalanced> auto& v) {
   io(v.group, codec::Loose(v.on));
   io.Tail(!v.if_named.empty(), v.if_named);
 }
+void Fields(auto& io, Is<SetPort> auto& v) { io(v.group, v.port, v.if_named); }
+void Fields(auto& io, Is<Reseed> auto& v) { io(v.group, v.first, v.seed); }
 void Fields(auto& io, Is<Move> auto& v) {
   io(v.group, v.generation, v.wanted, codec::Fixed(v.copies));
   io.Tail(!v.if_named.empty(), v.if_named);

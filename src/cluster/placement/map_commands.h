@@ -80,9 +80,27 @@ struct MakeSharded {
   GroupId group;
 };
 
+// The next two came with this version.
+inline constexpr version::Version kPortsAndReseeding = version::kSeventh;
+
+// No two stores have the same port.
+struct SetPort {
+  GroupId group;
+  uint16_t port = 0;
+  std::string if_named = {};
+};
+
+// A plain store loses its state, and begins again in the next group, as after a Create with this seed.
+// It keeps its name, quota, port and number of copies.
+struct Reseed {
+  GroupId group;
+  Placement first;
+  uint64_t seed = 0;
+};
+
 // The log has a command's position here, counted from 1. So add new ones at the end.
 using MapCommand = std::variant<Create, Remove, SetQuota, Move, Announce, Settle, Replace,
-                                SetBalanced, MakeSharded>;
+                                SetBalanced, MakeSharded, SetPort, Reseed>;
 
 template <class Command>
 concept NamedChange = requires(Command command) {

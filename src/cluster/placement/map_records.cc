@@ -86,6 +86,25 @@ Status Edit(const SetBalanced& balanced, const Cluster&, StoreRecord* record) {
   return OkStatus();
 }
 
+Status Edit(const SetPort& port, const Cluster&, StoreRecord* record) {
+  if (!HasEtcdApi(record->kind) && record->kind != kShardedKind)
+    return Invalid(Quoted(record->name) + " takes no clients of etcd, so it can have no port");
+  record->port = port.port;
+  return OkStatus();
+}
+
+// Apply gives the record its new group.
+Status Edit(const Reseed& reseed, const Cluster& cluster, StoreRecord* record) {
+  if (record->kind != kEtcdKind) return Invalid(Quoted(record->name) + " is not a plain store");
+  if (Status s = CheckMembers(reseed.first, cluster); !s.ok()) return s;
+  record->first = record->wanted = reseed.first;
+  record->holders = reseed.first.members;
+  record->seed = reseed.seed;
+  record->generation = 1;
+  record->least_voters = 0;
+  return OkStatus();
+}
+
 Status Edit(const MakeSharded&, const Cluster& cluster, StoreRecord* record) {
   if (record->kind == kShardedKind || record->is_shard()) return OkStatus();
   if (record->kind != kEtcdKind)
@@ -110,7 +129,8 @@ StoreRecord PutRootAbove(StoreRecord* plain, GroupId root) {
           .wanted = plain->wanted,
           .holders = plain->holders,
           .origin = OriginInPlain(plain->group),
-          .balanced = true};
+          .balanced = true,
+          .port = std::exchange(plain->port, uint16_t{0})};
 }
 
 Status Edit(const Move& move, const Cluster& cluster, StoreRecord* record) {
@@ -208,6 +228,9 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
       std::visit([&](const auto& c) { return After(c, cluster); }, command);
   if (!record.ok()) return record;
   if (std::visit([&](const auto& c) { return MeansAnother(c, *record); }, command)) return record;
+  if (std::holds_alternative<SetPort>(command)) {
+    if (Status s = Read().CheckPortIsFree(record->port, record->name); !s.ok()) return s;
+  }
   if (std::holds_alternative<Remove>(command)) {
     const StoreMap before = record->kind == kShardedKind ? Read() : StoreMap();
     for (const auto& [group, store] : before.all()) {
@@ -223,6 +246,10 @@ Result<StoreRecord> MapRecords::Apply(const MapCommand& command, const Cluster& 
     StoreRecord shard = *record;
     record = PutRootAbove(&shard, GroupId(ReadHead().last_group().value + 1));
     Save(shard, txn);
+    Save(*record, txn);
+  } else if (std::holds_alternative<Reseed>(command)) {
+    Erase(*record, txn);
+    record->group = GroupId(ReadHead().last_group().value + 1);
     Save(*record, txn);
   } else {
     Save(*record, txn);

@@ -91,13 +91,53 @@ TEST_F(PlacementTest, ARootTakesThePlaceOfAPlainStoreOnce) {
 TEST_F(PlacementTest, ALateChangeOfAPlainStoreLeavesItsShardAlone) {
   ASSERT_TRUE(Apply(MakeSharded{kGroup}).ok());
   const std::string before = EncodeMap(records_.Read());
-  for (const MapCommand& late :
-       std::vector<MapCommand>{Remove{kGroup, "a"}, SetQuota{kGroup, 9, "a"},
-                               SetBalanced{kGroup, true, "a"}, Move{kGroup, 0, On({4}), 1, "a"}}) {
+  for (const MapCommand& late : std::vector<MapCommand>{
+           Remove{kGroup, "a"}, SetQuota{kGroup, 9, "a"}, SetBalanced{kGroup, true, "a"},
+           SetPort{kGroup, 2401, "a"}, Move{kGroup, 0, On({4}), 1, "a"}}) {
     EXPECT_EQ(Apply(DecodeMapCommand(EncodeMapCommand(late)).value())->name, "a.0");
     EXPECT_EQ(EncodeMap(records_.Read()), before);
   }
   EXPECT_EQ(Apply(Move{kGroup, 0, On({4}), 1, "a.0"})->wanted, On({4}));
+}
+
+TEST_F(PlacementTest, APortBelongsToOneWholeStore) {
+  const GroupId other = Apply(Create{"b", "etcd", On({1})})->group;
+  const GroupId tree = Apply(Create{"zookeeper", "zookeeper", On({1})})->group;
+  ASSERT_TRUE(Apply(DecodeMapCommand(EncodeMapCommand(SetPort{kGroup, 2401})).value()).ok());
+  EXPECT_TRUE(Apply(SetPort{kGroup, 2401}).ok()) << "a repetition";
+  EXPECT_EQ(Apply(SetPort{other, 2401}).status().code(), StatusCode::kAlreadyExists);
+  EXPECT_EQ(Apply(SetPort{tree, 2402}).status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(EncodeRecord(*Apply(SetPort{other, 0})).front(), 1) << "as before there were ports";
+
+  const GroupId root = Apply(MakeSharded{kGroup})->group;
+  EXPECT_EQ(records_.Read().Find("a")->port, 2401);
+  EXPECT_EQ(records_.Read().Find("a.0")->port, 0);
+  ASSERT_TRUE(Apply(Remove{root}).ok());
+  EXPECT_TRUE(Apply(SetPort{other, 2401}).ok());
+}
+
+TEST_F(PlacementTest, AReseededStoreIsANewGroupWithTheOldSettings) {
+  ASSERT_TRUE(Apply(SetQuota{kGroup, 99}).ok() && Apply(SetPort{kGroup, 2401}).ok());
+  ASSERT_TRUE(Apply(Move{kGroup, 0, On({2, 4}), 2}).ok());
+  const Reseed reseed{kGroup, On({5}), 7};
+  const StoreRecord expected{.group = GroupId(3),
+                             .name = "a",
+                             .kind = "etcd",
+                             .first = On({5}),
+                             .seed = 7,
+                             .quota_bytes = 99,
+                             .copies = 2,
+                             .wanted = On({5}),
+                             .holders = {NodeId(5)},
+                             .port = 2401};
+  EXPECT_EQ(*Apply(DecodeMapCommand(EncodeMapCommand(reseed)).value()), expected);
+  EXPECT_EQ(Apply(reseed).status().code(), StatusCode::kNotFound) << "a late copy spares the data";
+  EXPECT_EQ(records_.Read().all().size(), 1u);
+  EXPECT_EQ(*records_.Read().Find("a"), expected);
+
+  const GroupId root = Apply(MakeSharded{expected.group})->group;
+  EXPECT_FALSE(Apply(Reseed{root, On({5}), 9}).ok());
+  EXPECT_FALSE(Apply(Reseed{expected.group, On({5}), 9}).ok());
 }
 
 TEST_F(PlacementTest, StepsOfAnEarlierMoveAreRefused) {

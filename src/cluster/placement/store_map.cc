@@ -1,6 +1,7 @@
 #include "src/cluster/placement/store_map.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "src/base/file_fields.h"
@@ -13,6 +14,7 @@ namespace {
 
 constexpr uint8_t kRecordFormat = 1;
 constexpr uint8_t kShardedRecordFormat = 2;
+constexpr uint8_t kRecordFormatWithPort = 3;
 constexpr size_t kLongestName = 63;
 constexpr char kPlainOrigin = 2;
 
@@ -57,6 +59,23 @@ const StoreRecord* StoreMap::Find(std::string_view name) const {
   return found == names_.end() ? nullptr : Find(found->second);
 }
 
+Status StoreMap::CheckPortIsFree(uint16_t port, std::string_view name) const {
+  for (const auto& [group, other] : stores_) {
+    if (port == 0 || other.port != port || other.name == name) continue;
+    return {StatusCode::kAlreadyExists, "the store " + Quoted(other.name) + " has the port " +
+                                            std::to_string(port) + "; give another port, or none"};
+  }
+  return OkStatus();
+}
+
+Result<uint16_t> ParsePort(std::string_view text) {
+  uint16_t port = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
+  const bool is_number = error == std::errc() && end == text.data() + text.size() && port != 0;
+  if (is_number || text == "none") return port;
+  return Invalid(Quoted(text) + " is no port; give a number such as 2401, or none");
+}
+
 Status CheckName(std::string_view name) {
   const bool plain = std::ranges::all_of(
       name, [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-'; });
@@ -76,11 +95,13 @@ std::string ShardName(std::string_view store, uint64_t number) {
 void Fields(auto& io, Is<StoreRecord> auto& v) {
   const bool sharded = v.is_shard() || !v.origin.empty() || v.balanced;
   uint8_t format = sharded ? kShardedRecordFormat : kRecordFormat;
+  if (v.port != 0) format = kRecordFormatWithPort;
   io(codec::Fixed(format), v.group, v.name, v.kind, v.first, v.seed, codec::Fixed(v.quota_bytes),
      codec::Fixed(v.copies), v.wanted, v.generation, codec::Fixed(v.holders),
      codec::Fixed(v.least_voters));
-  if (format == kShardedRecordFormat) io(v.owner, v.origin, codec::Loose(v.balanced));
-  io.Check(format == kRecordFormat || format == kShardedRecordFormat);
+  if (format >= kShardedRecordFormat) io(v.owner, v.origin, codec::Loose(v.balanced));
+  if (format == kRecordFormatWithPort) io(v.port);
+  io.Check(format >= kRecordFormat && format <= kRecordFormatWithPort);
   io.Check(v.group > kFirstGroup && IsListOfMembers(v.holders));
 }
 

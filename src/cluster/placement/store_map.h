@@ -71,6 +71,7 @@ struct StoreRecord {
   std::string origin = {};  // how its kind makes the first state
 
   bool balanced = false;  // the balancer may move it, and split or merge its shards
+  uint16_t port = 0;      // at which every member takes its clients; 0: none
 
   bool is_shard() const { return owner != GroupId(); }
   // The group in which the store began. It is another one for the root of a store that was plain.
@@ -102,6 +103,8 @@ class StoreMap {
   // Null: there is no such store.
   const StoreRecord* Find(GroupId group) const;
   const StoreRecord* Find(std::string_view name) const;
+  // AlreadyExists: a store of another name has this port.
+  Status CheckPortIsFree(uint16_t port, std::string_view name) const;
 
  private:
   uint64_t version_ = 0;
@@ -113,6 +116,8 @@ class StoreMap {
 
 // A name must be usable as a label of a host name. InvalidArgument says what is wrong.
 Status CheckName(std::string_view name);
+// A number, or "none" for 0. InvalidArgument says what is wrong.
+Result<uint16_t> ParsePort(std::string_view text);
 // Such as "shop.3". It never passes CheckName.
 std::string ShardName(std::string_view store, uint64_t number);
 

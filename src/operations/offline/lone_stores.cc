@@ -132,6 +132,7 @@ class ShardedPlanner {
     store.name = root.name;
     store.kind = placement::kEtcdKind;
     store.quota_bytes = root.quota_bytes;
+    store.port = root.port;
     return store;
   }
   // For any group of a store that is planned.

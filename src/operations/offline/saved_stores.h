@@ -22,7 +22,8 @@ inline placement::StoreRecord RecordOfSaved(const cairnpb::BackupStore& store,
           .holders = members,
           // A clone that was saved before its first entry must not open as an empty file system.
           .origin = store.kind() == "file_system" ? "restored" : "",
-          .balanced = store.kind() == placement::kShardedKind};
+          .balanced = store.kind() == placement::kShardedKind,
+          .port = static_cast<uint16_t>(store.port())};
 }
 
 // A sharded store comes back with one shard, which gets all keys.
@@ -32,6 +33,7 @@ inline placement::StoreRecord OnlyShardOf(placement::StoreRecord store, GroupId 
   store.kind = placement::kShardKind;
   store.quota_bytes = 0;
   store.balanced = false;
+  store.port = 0;
   return store;
 }
 

@@ -31,6 +31,12 @@ Status TooManyStores() {
                                               " named stores; each shard counts as one"};
 }
 
+Status TooManyPorts() {
+  return {StatusCode::kResourceExhausted,
+          "at most " + std::to_string(placement::kMaxStorePorts) +
+              " stores can have a port; give the others host names, with --store-domain"};
+}
+
 uint32_t CopiesOf(const Where& where, const placement::Placement& chosen) {
   return where.members.empty() ? where.copies : static_cast<uint32_t>(chosen.members.size());
 }
@@ -134,6 +140,10 @@ Result<MapCommand> StoreAdmin::CommandFor(const NewStore& store) const {
   for (placement::Placement& shard : shards) shard = PlaceWith(planner, store.where, {});
   const placement::Placement wanted = PlaceWith(planner, store.where, {});
   const placement::Placement first = store.seed == 0 ? wanted : planner.Exactly({options_.self});
+  if (store.replaces != GroupId()) {
+    if (Status s = group.versions().Check(placement::kPortsAndReseeding); !s.ok()) return s;
+    return MapCommand(placement::Reseed{store.replaces, first, store.seed});
+  }
   return MapCommand(placement::Create{store.name, store.kind, first, CopiesOf(store.where, wanted),
                                       store.quota_bytes, store.seed, store.owner, store.origin,
                                       std::move(shards)});
@@ -174,6 +184,20 @@ void StoreAdmin::SetBalanced(std::string name, bool on, env::Time deadline, Done
   Change(std::move(name), deadline, std::move(done), [on](const StoreRecord& store) {
     return MapCommand(placement::SetBalanced{store.group, on});
   });
+}
+
+void StoreAdmin::SetPort(std::string name, uint16_t port, env::Time deadline, Done done) {
+  Change(std::move(name), deadline, std::move(done),
+         [this, port](const StoreRecord& store) -> Result<MapCommand> {
+           Status known = map_.first()->versions().Check(placement::kPortsAndReseeding);
+           if (!known.ok()) return known;
+           const auto has_port = [](const auto& each) { return each.second.port != 0; };
+           const auto ports =
+               static_cast<size_t>(std::ranges::count_if(map_.map().all(), has_port));
+           if (port != 0 && store.port == 0 && ports >= placement::kMaxStorePorts)
+             return TooManyPorts();
+           return MapCommand(placement::SetPort{store.group, port});
+         });
 }
 
 void StoreAdmin::MakeSharded(std::string name, env::Time deadline, Done done) {

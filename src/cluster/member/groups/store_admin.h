@@ -44,6 +44,8 @@ struct NewStore {
   GroupId owner = {};
   std::string origin = {};  // as in StoreRecord
   uint32_t shards = 0;      // for a root: this many are made with it, each placed by `where`
+  // With a seed: the group of the plain store whose state it replaces. See placement::Reseed.
+  GroupId replaces = {};
 };
 
 class StoreAdmin {
@@ -66,6 +68,7 @@ class StoreAdmin {
   void Move(std::string name, Where where, env::Time deadline, Done done);
   void SetQuota(std::string name, int64_t bytes, env::Time deadline, Done done);
   void SetBalanced(std::string name, bool on, env::Time deadline, Done done);
+  void SetPort(std::string name, uint16_t port, env::Time deadline, Done done);
   // A plain store gets a root, which then adopts it as its only shard.
   void MakeSharded(std::string name, env::Time deadline, Done done);
   // For the steps of a move, which need no fresh map.

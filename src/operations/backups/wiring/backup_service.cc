@@ -104,6 +104,7 @@ class ClusterBackups final : public BackupService {
     store.set_kind(record.kind);
     store.set_quota_bytes(record.quota_bytes);
     store.set_copies(record.copies);
+    store.set_port(record.port);
     for (const NodeId id : record.wanted.members) store.add_members(NameOf(id));
     std::vector<NodeId> holders = record.holders;
     std::stable_partition(holders.begin(), holders.end(),

@@ -91,6 +91,7 @@ std::vector<placement::StoreRecord> NewRecords(const placement::StoreRecord& old
   root.owner = {};
   root.origin = OriginOf(split_at);
   root.balanced = old_root.balanced;
+  root.port = old_root.port;
   return records;
 }
 
