@@ -13,6 +13,7 @@
 #include "src/cluster/monitor/objects.h"
 #include "src/cluster/monitor/risks.h"
 #include "src/cluster/monitor/site.h"
+#include "src/cluster/monitor/store_ports.h"
 #include "src/cluster/monitor/words.h"
 
 namespace cairn::monitor {
@@ -390,6 +391,7 @@ void Diagnose(const Risks& risks, Report* report) {
   CheckAlarms(*report, found);
   for (const Member& member : report->members()) CheckMember(*report, member, found);
   CheckStores(*report, found);
+  CheckStorePorts(*report, found);
   CheckObjects(*report, found);
   CheckVersions(*report, found);
   CheckRisks(*report, risks, found);

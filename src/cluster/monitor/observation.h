@@ -37,6 +37,7 @@ struct Observation {
     bool balanced = false;
     GroupId owner = {};       // of a shard
     int64_t quota_bytes = 0;  // by this member's flags; it counts until a copy tells its own
+    uint16_t port = 0;
   };
 
   env::Time now;

@@ -333,6 +333,18 @@ std::string MembersOf(const cairnpb::Store& store) {
   return Join(members, ",");
 }
 
+std::string PortLines(const cairnpb::Store& store) {
+  std::vector<std::string> urls;
+  std::string failures;
+  for (const cairnpb::Store::Listener& listener : store.listeners()) {
+    urls.insert(urls.end(), listener.client_urls().begin(), listener.client_urls().end());
+    if (!listener.reason().empty())
+      failures += Paragraph("Failed", listener.member() + ": " + listener.reason());
+  }
+  const std::string at = urls.empty() ? "" : ", at " + Join(urls, ",");
+  return Paragraph("Port", std::to_string(store.port()) + at) + failures;
+}
+
 std::string ShardsTable(const cairnpb::Store& store) {
   using Range = cairnpb::Store::Range;
   std::vector<std::vector<std::string>> rows = {
@@ -391,11 +403,14 @@ std::string DisksScreen(const cairnpb::Objects& objects) {
 std::string StoresScreen(const google::protobuf::RepeatedPtrField<cairnpb::Store>& stores) {
   std::vector<std::vector<std::string>> rows = {
       {"STORE", "KIND", "STATE", "LEADER", "MEMBERS", "KEYS", "DATA"}};
+  const bool ports = std::ranges::any_of(stores, &cairnpb::Store::has_port);
+  if (ports) rows.front().emplace_back("PORT");
   for (const cairnpb::Store& store : stores) {
     rows.push_back({store.name(), store.kind(), Word(cairnpb::Store::State_Name(store.state())),
                     store.has_leader() ? store.leader() : "-", MembersOf(store),
                     store.has_keys() ? Grouped(store.keys()) : "-",
                     store.has_data_bytes() ? Size(store.data_bytes()) : "-"});
+    if (ports) rows.back().push_back(store.has_port() ? std::to_string(store.port()) : "-");
   }
   return Table(rows);
 }
@@ -414,6 +429,7 @@ std::string StoreScreen(const cairnpb::Store& store, int64_t now_ms) {
                                    : Join({store.alarms().begin(), store.alarms().end()}, ", "));
   }
   if (store.has_users()) out += Paragraph("Users", store.users() ? "on" : "off");
+  if (store.has_port()) out += PortLines(store);
   if (store.balanced() || !store.shards().empty())
     out += Paragraph("Balance", store.balanced() ? "on" : "off");
   if (store.has_backup_ms()) out += Paragraph("Backup", Ago(store.backup_ms(), now_ms));

@@ -4,6 +4,7 @@
 
 #include "src/base/log.h"
 #include "src/cluster/monitor/shards.h"
+#include "src/cluster/monitor/store_ports.h"
 
 namespace cairn::monitor {
 namespace {
@@ -139,6 +140,7 @@ void DescribeStores(const Observation& seen, const std::map<NodeId, Holder>& mem
     if (store.owner != GroupId()) continue;
     Store* const to = report->add_stores();
     StoreSurvey(store, members, to).Describe();
+    DescribePort(seen, store, members, to);
     if (store.kind == "sharded") AddShards(std::move(shards[store.group]), members, to);
     if (const int64_t time = BackupMsOf(seen, store.group)) to->set_backup_ms(time);
   }

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "src/cluster/monitor/store_ports.h"
+
 namespace cairn::monitor::stores_test {
 
 struct Says {
@@ -80,6 +82,50 @@ TEST(Stores, AStoreHasItsQuotaBeforeAnyCopyHasOpened) {
 
 TEST(Stores, AShardedStoreWithoutShardsIsNotWell) {
   EXPECT_EQ(StoreWhere({{5, 1}, {5, 1}, {5, 1}}, "sharded").state(), cairnpb::Store::DEGRADED);
+}
+
+struct Listens {
+  std::string machine;
+  uint32_t port;
+  std::string failure = {};
+  std::string url = "http://host:2401";
+};
+
+// The states of the members' listeners, and the warnings, for a store with the port 2401.
+std::string PortWhere(const std::vector<Listens>& all) {
+  Observation seen;
+  seen.stores.push_back({GroupId(2), "shop", "etcd", {NodeId(1)}});
+  seen.stores.back().port = 2401;
+  std::deque<cairnpb::Vitals> vitals;
+  std::map<NodeId, Holder> members;
+  for (const Listens& each : all) {
+    cairnpb::Vitals::StorePort& told = *vitals.emplace_back().add_store_ports();
+    told.set_store("shop");
+    told.set_port(each.port);
+    told.set_failure(each.failure);
+    told.add_client_urls(each.url);
+    membership::Member& member = seen.members.emplace_back();
+    member.id = NodeId(vitals.size());
+    member.peer_urls = {"http://" + each.machine + ":" + std::to_string(vitals.size())};
+    members[member.id] = {"m" + std::to_string(vitals.size()), true, &vitals.back()};
+  }
+  cairnpb::Report report;
+  DescribeStores(seen, members, &report);
+  std::string text;
+  for (const cairnpb::Store::Listener& listener : report.stores(0).listeners())
+    text += cairnpb::Store::Listener::State_Name(listener.state()) + " ";
+  Findings found;
+  CheckStorePorts(report, found);
+  for (const Finding& finding : found) text += finding.what;
+  return text;
+}
+
+TEST(Stores, APortThatIsTakenIsAWarningUnlessAMemberOnThatMachineHasIt) {
+  const std::string warning = "OPEN FAILED m2 cannot open the port 2401 of the store shop: taken.";
+  EXPECT_EQ(PortWhere({{"a", 2401}, {"b", 2401, "taken"}}), warning);
+  EXPECT_EQ(PortWhere({{"a", 2401}, {"a", 2401, "taken"}}), "OPEN SHARED ");
+  EXPECT_EQ(PortWhere({{"a", 2401, "", "http://flag:7"}, {"a", 2401, "taken"}}), warning);
+  EXPECT_EQ(PortWhere({{"a", 2400}, {"a", 2401, "taken"}}), "OPENING OPENING ");
 }
 
 }  // namespace cairn::monitor::stores_test

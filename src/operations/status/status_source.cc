@@ -69,6 +69,7 @@ void AddStores(const placement::StoreMap& stores, const router::EtcdFrontEnd& cl
     seen->stores.back().balanced = record.balanced;
     seen->stores.back().quota_bytes = QuotaOf(record, clients);
     seen->stores.back().owner = record.owner;
+    seen->stores.back().port = record.port;
     for (const NodeId holder : record.holders) {
       if (!record.wanted.Has(holder)) seen->stores.back().leaving.push_back(holder);
     }
