@@ -7,6 +7,7 @@
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/base/log.h"
+#include "src/cluster/monitor/words.h"
 #include "src/services/console/page_files.h"
 #include "src/services/frontend/call_table.h"
 
@@ -58,6 +59,10 @@ ClientPort::ClientPort(const env::Env& env, const config::Config& config,
 Status ClientPort::Open(member::HostView& host, const frontend::Budget& budget,
                         const Hooks& hooks) {
   first_ = &host.first();
+  store_ports_ = std::make_unique<router::StorePorts>(
+      host.On(env::kMainLoop), *http_, [this](const std::string& store, uint16_t port) {
+        return config::ListenUrlsOf(config_.etcd, config_, store, port);
+      });
   const auto client_urls = [this, self = host.self(), of_others = hooks.client_urls](
                                NodeId member, const placement::StoreRecord& store) {
     return member == self ? ClientUrlsOf(store.name) : of_others(member, store.group);
@@ -112,6 +117,7 @@ void ClientPort::Serve(const frontend::CallTable& calls) {
 
 void ClientPort::Stop(env::Duration grace, env::Task done) {
   const auto close = [this, grace](env::Reply<env::Nothing> closed) {
+    store_ports_->Stop();
     if (metrics_http_) metrics_http_->Shutdown(env::Duration(0), [] {});
     http_->Shutdown(grace, [back = std::move(closed)] { back({}); });
   };
@@ -134,6 +140,14 @@ void ClientPort::Describe(cairnpb::Vitals* vitals) const {
   const DurationHistogram syncs = first_->log_syncs();
   work.mutable_syncs()->set_count(syncs.count());
   work.mutable_syncs()->set_seconds(syncs.sum_seconds());
+  for (const auto& [store, port] : store_ports_->all()) {
+    cairnpb::Vitals::StorePort& told = *vitals->add_store_ports();
+    told.set_store(store);
+    told.set_port(port.number);
+    told.set_failure(monitor::Printable(port.failure));
+    for (const std::string& url : ClientUrlsOf(store))
+      told.add_client_urls(monitor::Printable(url));
+  }
 }
 
 }  // namespace cairn::operations

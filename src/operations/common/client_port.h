@@ -13,6 +13,7 @@
 #include "src/net/http/server.h"
 #include "src/services/frontend/service.h"
 #include "src/services/router/etcd_front_end.h"
+#include "src/services/router/store_ports.h"
 
 namespace cairn::operations {
 
@@ -42,7 +43,7 @@ class ClientPort {
   router::EtcdFrontEnd& front_end() const { return *front_end_; }
   // Where clients reach a named store through this member.
   std::vector<std::string> ClientUrlsOf(const std::string& store) const {
-    return config::ClientUrlsOf(config_.etcd, config_, store);
+    return config::ClientUrlsOf(config_.etcd, config_, store, store_ports_->OpenPortOf(store));
   }
 
  private:
@@ -53,6 +54,7 @@ class ClientPort {
   member::HostView* first_ = nullptr;
   const std::unique_ptr<http::Server> http_;
   std::unique_ptr<http::Server> metrics_http_;  // null without --listen-metrics-urls
+  std::unique_ptr<router::StorePorts> store_ports_;
   std::unique_ptr<router::EtcdFrontEnd> front_end_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "src/cluster/placement/store_map.h"
 #include "src/services/etcd/config/login_flags.h"
+#include "src/services/frontend/config/address.h"
 #include "src/services/frontend/config/flag_reader.h"
 
 namespace cairn::config {
@@ -93,6 +94,12 @@ etcd::Limits ReadEtcdLimits(Reader* reader, const Common& member) {
   return limits;
 }
 
+bool IsForAllHosts(const membership::Url& url) { return url.host == "0.0.0.0" || url.host == "::"; }
+
+std::string UrlLike(const membership::Url& like, const std::string& host) {
+  return UrlOf(host, like.port, like.tls() ? "https" : "http");
+}
+
 }  // namespace
 
 Result<EtcdConfig> ReadEtcd(const FlagValues& values, Common* member) {
@@ -107,16 +114,41 @@ Result<EtcdConfig> ReadEtcd(const FlagValues& values, Common* member) {
   return config;
 }
 
+Result<Urls> ListenUrlsOf(const EtcdConfig& config, const Common& member, const std::string& store,
+                          uint16_t port) {
+  if (std::ranges::count(config.listen_stores, store, &StoreUrl::store) > 0) return Urls();
+  const bool tls = std::ranges::count(member.listen_client_urls, membership::Scheme::kHttps,
+                                      &membership::Url::scheme) > 0;
+  Urls urls;
+  for (membership::Url url : member.listen_client_urls) {
+    if (url.port.empty() || url.tls() != tls) continue;
+    url.port = std::to_string(port);
+    url.text = UrlLike(url, url.host);
+    if (IsForAllHosts(url)) return Urls{url};
+    const auto is_same = [&url](const membership::Url& other) {
+      return membership::SamePlaces({url.text}, {other.text}, nullptr);
+    };
+    if (std::ranges::none_of(urls, is_same)) urls.push_back(url);
+  }
+  if (!urls.empty()) return urls;
+  return Status(StatusCode::kFailedPrecondition, "its --listen-client-urls are all Unix sockets");
+}
+
 std::vector<std::string> ClientUrlsOf(const EtcdConfig& config, const Common& member,
-                                      const std::string& store) {
+                                      const std::string& store, uint16_t open_port) {
   std::set<std::string> urls;
   const auto add = [&urls](const membership::Url& like, const std::string& host) {
-    urls.insert((like.tls() ? "https://" : "http://") +
-                (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + like.port);
+    urls.insert(UrlLike(like, host));
   };
+  const Result<Urls> own = open_port != 0 ? ListenUrlsOf(config, member, store, open_port) : Urls();
+  if (own.ok() && !own->empty()) {
+    for (const membership::Url& url : member.advertise_client_urls) {
+      if (!url.port.empty() && url.tls() == own->front().tls()) add(own->front(), url.host);
+    }
+  }
   for (const StoreUrl& listen : config.listen_stores) {
     if (listen.store != store) continue;
-    if (listen.url.host != "0.0.0.0" && listen.url.host != "::") {
+    if (!IsForAllHosts(listen.url)) {
       urls.insert(listen.url.text);
       continue;
     }

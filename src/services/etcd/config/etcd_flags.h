@@ -1,6 +1,7 @@
 // The flags of etcd's service.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -32,8 +33,13 @@ FlagSet EtcdFlags();
 // Adds to the warnings of `member`. InvalidArgument has one line that says what to do.
 Result<EtcdConfig> ReadEtcd(const FlagValues& values, Common* member);
 
+// Where this member listens for a store that has this port: at the hosts of its client port, and only
+// with TLS if any of them has that. Empty: --listen-store gives the store other addresses here.
+Result<std::vector<membership::Url>> ListenUrlsOf(const EtcdConfig& config, const Common& member,
+                                                  const std::string& store, uint16_t port);
 // The URLs at which clients reach a named store through this member, by port or by host name.
+// `open_port` is 0 unless the store has a port, and this member has opened it.
 std::vector<std::string> ClientUrlsOf(const EtcdConfig& config, const Common& member,
-                                      const std::string& store);
+                                      const std::string& store, uint16_t open_port);
 
 }  // namespace cairn::config

@@ -61,5 +61,38 @@ TEST(EtcdFlags, TheAddressesOfStoresAddUpAndFollowTheRulesOfTls) {
   EXPECT_THAT(ErrorOf("--listen-store=b=https://127.0.0.1:2"), HasSubstr("asks for TLS"));
 }
 
+std::vector<membership::Url> Parsed(const std::vector<std::string>& texts) {
+  std::vector<membership::Url> urls;
+  urls.reserve(texts.size());
+  for (const std::string& text : texts) urls.push_back(membership::ParseUrl(text).value());
+  return urls;
+}
+
+TEST(EtcdFlags, AStoresPortFollowsTheClientPortAndNeverLosesItsTls) {
+  const auto listens = [](const std::vector<std::string>& clients) {
+    Common member;
+    member.listen_client_urls = Parsed(clients);
+    const auto urls = ListenUrlsOf({}, member, "a", 9);
+    return urls.ok() ? membership::TextsOf(*urls) : std::vector{urls.status().message()};
+  };
+  EXPECT_THAT(listens({"http://127.0.0.1:1", "https://10.0.0.1:2", "https://[::1]:2"}),
+              ElementsAre("https://10.0.0.1:9", "https://[::1]:9"));
+  EXPECT_THAT(listens({"http://127.0.0.1:1", "http://localhost:2", "unix://socket"}),
+              ElementsAre("http://127.0.0.1:9"));
+  EXPECT_THAT(listens({"http://127.0.0.1:1", "http://0.0.0.0:2"}), ElementsAre("http://0.0.0.0:9"));
+  EXPECT_THAT(listens({"unix://socket"}), ElementsAre(HasSubstr("Unix sockets")));
+}
+
+TEST(EtcdFlags, OnlyAnOpenPortIsAdvertisedAndAFlagTakesItsPlace) {
+  const EtcdConfig config = Read({"--listen-store=b=http://10.0.0.1:7"});
+  Common member;
+  member.listen_client_urls = Parsed({"http://0.0.0.0:1"});
+  member.advertise_client_urls = Parsed({"http://m1:1"});
+  EXPECT_THAT(ClientUrlsOf(config, member, "a", 9), ElementsAre("http://m1:9"));
+  EXPECT_THAT(ClientUrlsOf(config, member, "a", 0), ElementsAre());
+  EXPECT_THAT(ClientUrlsOf(config, member, "b", 9), ElementsAre("http://10.0.0.1:7"));
+  EXPECT_TRUE(ListenUrlsOf(config, member, "b", 9).value().empty());
+}
+
 }  // namespace
 }  // namespace cairn::config::etcd_flags_test

@@ -78,7 +78,8 @@ constexpr std::array kEtcdFlags = std::to_array<FlagSpec>({
     {"initial-election-tick-advance", kBool, "true", kNoEffect,
      "the first election waits one whole timeout"},
     {"listen-store", kList, "", kClients,
-     "addresses for the clients of named stores, as NAME=URL; comma-separated, or repeat the flag",
+     "addresses for the clients of named stores, as NAME=URL, in place of their ports; "
+     "comma-separated, or repeat the flag",
      /*setting=*/nullptr, /*adds_up=*/true},
     {"log-output", kText, "default", kNoEffect, "renamed to --log-outputs in etcd 3.4"},
     {"log-package-levels", kText, "", kNoEffect, "use --log-level"},
