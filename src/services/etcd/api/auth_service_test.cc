@@ -125,6 +125,24 @@ class AuthServiceTest : public ::testing::Test {
   const Metadata nobody_;
 };
 
+TEST_F(AuthServiceTest, AUserCompactsOnlyWithAllKeys) {
+  Enable();
+  for (const char* key : {"a1", "a2"}) ASSERT_TRUE(Put(key, ann_).ok());
+  CompactionRequest compaction;
+  compaction.set_revision(3);
+  const auto compact = [&] {
+    return Call<etcdserverpb::CompactionResponse>("KV/Compact", compaction, ann_).status().code();
+  };
+  EXPECT_EQ(compact(), kDenied);
+  const std::string zero(1, '\0');
+  AddRole("all-keys", zero, zero, root_);
+  ASSERT_TRUE(GrantRole("ann", "all-keys", root_).ok());
+  EXPECT_EQ(compact(), StatusCode::kOk);
+  EXPECT_EQ(compact(), StatusCode::kOutOfRange) << "it is compacted already";
+  ASSERT_TRUE(RevokeRole("ann", "all-keys", root_).ok());
+  EXPECT_EQ(compact(), kDenied);
+}
+
 // Clients with a password continue without it only if they get exactly this error.
 TEST_F(AuthServiceTest, IsOffAtFirst) {
   EXPECT_EQ(Authenticate("root", "r").status(),

@@ -327,6 +327,9 @@ void KvService::FetchAndAnswerTxn(std::string_view message, const CallerPtr& cal
 
 // Members propose compactions too, so one without a caller is not refused when it is applied. So
 // this checks the permission before it proposes.
+//
+// A user who may read and delete all keys may give up their history too, as Kubernetes' API server
+// does. A guard passes only root, so that user's compaction goes without one, like a member's.
 void KvService::Compact(const http::CallInfo& info, std::string_view message,
                         http::UnaryCall call) {
   const std::optional<command::Compaction> request = command::DecodeCompaction(message);
@@ -338,9 +341,15 @@ void KvService::Compact(const http::CallInfo& info, std::string_view message,
       [this, conditions = *std::move(conditions), deadline = methods_.Deadline(info),
        revision = request->revision,
        physical = request->physical](std::string_view bytes, http::UnaryCall& held) {
-        if (Status s = callers_.MayAdminister(conditions.caller); !s.ok()) return held.Fail(s);
-        if (!physical) return Propose(command::Kind::kCompact, conditions, deadline, bytes, held);
-        ProposeCommand(methods_.proposer(), command::Kind::kCompact, conditions, deadline, bytes,
+        Conditions checked = conditions;
+        if (const Status as_root = callers_.MayAdminister(checked.caller); !as_root.ok()) {
+          const DeleteRangeRequest everything{auth::kOpenEnd, auth::kOpenEnd, /*prev_kv=*/true};
+          if (!checked.fence.key.empty() || !callers_.MayDo(checked.caller, everything).ok())
+            return held.Fail(as_root);
+          checked.caller = nullptr;
+        }
+        if (!physical) return Propose(command::Kind::kCompact, checked, deadline, bytes, held);
+        ProposeCommand(methods_.proposer(), command::Kind::kCompact, checked, deadline, bytes,
                        &command_, [this, revision, call = held](Result<std::string> reply) mutable {
                          if (!reply.ok()) return call.Fail(ToEtcdError(reply.status()));
                          AwaitRemoval(revision, *std::move(reply), std::move(call));
