@@ -31,12 +31,19 @@ Result<std::unique_ptr<env::File>> NamelessFileIn(env::FileSystem& files,
 
 }  // namespace
 
-Result<SavedRecords> SavedRecords::Load(Reader& reader, env::FileSystem& files,
-                                        const std::string& folder, const Filter& keep) {
+Result<std::unique_ptr<env::File>> TemporaryFile(env::FileSystem& files,
+                                                 const std::string& folder) {
   // /tmp is often in memory.
   auto file = NamelessFileIn(files, folder.empty() ? "/var/tmp" : folder);
   if (!file.ok() && folder.empty()) file = NamelessFileIn(files, "/tmp");
   if (!file.ok()) return TemporaryFileError(file.status());
+  return file;
+}
+
+Result<SavedRecords> SavedRecords::Load(Reader& reader, env::FileSystem& files,
+                                        const std::string& folder, const Filter& keep) {
+  auto file = TemporaryFile(files, folder);
+  if (!file.ok()) return file.status();
   SavedRecords records;
   records.file_ = *std::move(file);
   std::string block, last_key, unescaped;

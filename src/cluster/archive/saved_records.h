@@ -21,6 +21,9 @@
 
 namespace cairn::archive {
 
+// It has no name. `folder` is the value of TMPDIR, and may be empty.
+Result<std::unique_ptr<env::File>> TemporaryFile(env::FileSystem& files, const std::string& folder);
+
 class SavedRecords {
  public:
   // Is asked about each key, in rising order.
