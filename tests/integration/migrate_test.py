@@ -259,6 +259,8 @@ class Migrate(unittest.TestCase):
         etcd = self.prepare(1)
         self.refused(2, "--from", "migrate", "--freeze")
         self.refused(2, "makes no member", *self.arguments(0, "--freeze"))
+        self.refused(2, "makes no member", *self.arguments(0, "--store=shop"))
+        self.refused(2, "need --store", *self.arguments(0, "--to=127.0.0.1:1"))
         self.refused(2, "not that of etcd", *self.arguments(0, f"--data-dir={etcd.data_dir}/"))
         self.refused(1, etcd.client, *self.arguments(0))
         other = Etcd("other", self.cluster.folder)

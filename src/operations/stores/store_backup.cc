@@ -17,16 +17,6 @@
 namespace cairn::stores {
 namespace {
 
-Status SendWholeFile(env::File& file, SendBytes send) {
-  const archive::Input input = archive::InputOf(file);
-  std::string bytes(1 << 20, '\0');
-  while (true) {
-    const Result<size_t> read = input(bytes);
-    if (!read.ok() || *read == 0) return read.status();
-    if (Status s = send(std::string_view(bytes).substr(0, *read)); !s.ok()) return s;
-  }
-}
-
 Status SendEtcdBackup(env::FileSystem& files, const frontend::Invocation& call, bool volume,
                       SendBytes send) {
   const std::string path = call.Get("from");
@@ -42,8 +32,7 @@ Status SendEtcdBackup(env::FileSystem& files, const frontend::Invocation& call, 
     return Invalid(Quoted(path) + " is a backup of a single store; leave out --from-store");
   if (call.Has("prefix"))
     return Invalid("--prefix needs a backup of `cairn backup`; this file comes back only whole");
-  const auto file = files.Open(path, env::OpenMode::kRead);
-  return file.ok() ? SendWholeFile(**file, send) : file.status();
+  return SendWholeFile(backup->file(), send);
 }
 
 // Sends an archive that has only the reader's current store. It sends nothing if no key has the
@@ -85,6 +74,16 @@ Status CheckSavedKind(const cairnpb::BackupStore& store, bool volume) {
 
 }  // namespace
 
+Status SendWholeFile(env::File& file, SendBytes send) {
+  const archive::Input input = archive::InputOf(file);
+  std::string bytes(1 << 20, '\0');
+  while (true) {
+    const Result<size_t> read = input(bytes);
+    if (!read.ok() || *read == 0) return read.status();
+    if (Status s = send(std::string_view(bytes).substr(0, *read)); !s.ok()) return s;
+  }
+}
+
 Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invocation& call,
                                     bool volume, cairnpb::StoreRequest* request, SendBytes send) {
   if (!call.Has("repository")) {
@@ -107,6 +106,8 @@ Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invo
   if (!reader.ok()) return reader.status();
   if (Status s = CheckSavedKind(*store, volume); !s.ok()) return s;
   if (!call.Has("quota")) request->set_quota_bytes(store->quota_bytes());
+  // A copy under another name must not get the clients of the saved store.
+  if (!call.Has("port") && name == request->name()) request->set_port(store->port());
   if (!request->has_copies() && request->members().empty() && name != placement::kDefaultStore)
     request->set_copies(store->copies());
   if (Status s = SendCurrentStore(*reader, *store, call.Get("prefix"), send); !s.ok()) return s;

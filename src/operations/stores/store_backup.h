@@ -16,8 +16,10 @@ namespace cairn::stores {
 
 using SendBytes = absl::FunctionRef<Status(std::string_view bytes)>;
 
-// The request gets the store's quota and copies, unless it has its own. Returns a line for the user,
-// which says what is left out.
+Status SendWholeFile(env::File& file, SendBytes send);
+
+// The request gets the store's quota, port and copies, unless it has its own. Returns a line for the
+// user, which says what is left out.
 Result<std::string> SendStoreBackup(env::FileSystem& files, const frontend::Invocation& call,
                                     bool volume, cairnpb::StoreRequest* request, SendBytes send);
 

@@ -42,8 +42,17 @@ void Show(const std::string& text) {
   std::fflush(stdout);
 }
 
-bool IsWell(const Store& store) {
+bool HasListener(const Store& store, Store::Listener::State state) {
+  return std::ranges::count(store.listeners(), state, &Store::Listener::state) > 0;
+}
+
+bool HasWorkingCopies(const Store& store) {
   return store.state() == Store::OK || store.state() == Store::MOVING;
+}
+
+bool IsWell(const Store& store) {
+  return HasWorkingCopies(store) && !HasListener(store, Store::Listener::OPENING) &&
+         !HasListener(store, Store::Listener::FAILED);
 }
 
 // Whether it is not well yet, and nothing is known that would keep it so.
@@ -52,7 +61,8 @@ bool IsStarting(const Store& store) {
     return copy.state() == Store::Copy::DOWN || copy.state() == Store::Copy::FAILED;
   };
   const auto is_broken = [&](const Store& s) { return std::ranges::any_of(s.copies(), broken); };
-  return !IsWell(store) && store.alarms().empty() && !is_broken(store) &&
+  if (HasListener(store, Store::Listener::OPENING)) return true;
+  return !HasWorkingCopies(store) && store.alarms().empty() && !is_broken(store) &&
          std::ranges::none_of(store.shards(), is_broken);
 }
 
@@ -82,6 +92,21 @@ bool MayBeDone(const Status& answer) {
   const StatusCode code = answer.code();
   return answer.ok() || code == StatusCode::kUnavailable || code == StatusCode::kDeadlineExceeded ||
          code == StatusCode::kAborted;
+}
+
+std::string PortLine(const cairnpb::StoreRequest& request) {
+  const uint32_t port = request.port();
+  return request.name() + (port != 0 ? " has the port " + std::to_string(port) : " has no port") +
+         "\n";
+}
+
+void WarnIfOpen(const std::string& name, const StoreChanged& changed) {
+  if (!changed.open()) return;
+  std::fprintf(stderr,
+               "cairn: %s is open to everybody: the cluster's users do not apply there, and "
+               "anybody can become its root. Run `cairn user close`, or remove it and "
+               "create it with --closed. See docs/operating/stores.md#keeping-tenants-apart\n",
+               name.c_str());
 }
 
 std::string Place(const StoreChanged& changed) {
@@ -138,8 +163,26 @@ class StoreRun {
     for (const std::string& name : flags_.names) {
       if (Status s = Change(call, name); !s.ok()) return s;
     }
-    if (flags_.wait && (flags_.verb == "create" || flags_.verb == "move")) AwaitReports();
+    if (flags_.wait && (flags_.verb == "create" || flags_.verb == "move" || flags_.verb == "port"))
+      AwaitReports();
     return 0;
+  }
+
+  Status CheckFill(const cairnpb::StoreRequest& request) {
+    const Result<StoreList> list = List("");
+    return list.ok() ? Call(frontend::kCheckFillCall, request).status() : list.status();
+  }
+
+  Status Fill(cairnpb::StoreRequest request, env::File& snapshot) {
+    if (Status s = CheckFill(request); !s.ok()) return s;
+    if (Status s = SendWholeFile(snapshot, BeginUpload(&request)); !s.ok()) return s;
+    const auto filled = Call(frontend::kFillStoreCall, request, /*unbounded=*/true);
+    if (!filled.ok()) return filled.status();
+    WarnIfOpen(request.name(), *filled);
+    if (Status s = AwaitMove(request.name()); !s.ok()) return s;
+    Show("filled " + request.name() + " on " + Place(*filled));
+    AwaitReports();
+    return OkStatus();
   }
 
  private:
@@ -170,6 +213,7 @@ class StoreRun {
     const auto& method = verb == "move"      ? frontend::kMoveStoreCall
                          : verb == "rm"      ? frontend::kRemoveStoreCall
                          : verb == "balance" ? frontend::kSetBalancedCall
+                         : verb == "port"    ? frontend::kSetPortCall
                                              : frontend::kSetQuotaCall;
     const auto changed = Call(method, request);
     if (!changed.ok()) return changed.status();
@@ -180,9 +224,20 @@ class StoreRun {
       Show((flags_.wait ? "moved " : "moving ") + name + " to " + Place(*changed));
     if (verb == "rm") Show("removed " + name + "\n");
     if (verb == "quota") Show("set the quota of " + name + "\n");
+    if (verb == "port") Show(PortLine(request));
     if (verb == "balance")
       Show("balancing of " + name + (request.balanced() ? " is on\n" : " is off\n"));
     return OkStatus();
+  }
+
+  Status SetFirstPort(const cairnpb::StoreRequest& creation) {
+    cairnpb::StoreRequest request;
+    request.set_name(creation.name());
+    request.set_port(creation.port());
+    const Status s = Call(frontend::kSetPortCall, request).status();
+    if (s.ok()) return OkStatus();
+    return {s.code(),
+            "the store is created, but may have no port; run `cairn store port`: " + s.message()};
   }
 
   Status Shard(const cairnpb::StoreRequest& request) {
@@ -272,8 +327,10 @@ class StoreRun {
       request.set_root_password(*password);
     }
     if (flags_.from_backup) {
-      request.set_upload(loop_.random().Next() | 1);
-      if (Status s = Upload(call, &request); !s.ok()) return s;
+      const auto send = BeginUpload(&request);
+      const auto note = SendStoreBackup(files_, call, flags_.volume, &request, send);
+      if (!note.ok()) return note.status();
+      Show(*note);
     }
     // Such a store begins on one member, and then moves to its place.
     const bool seeded = flags_.closed || flags_.from_backup;
@@ -289,15 +346,12 @@ class StoreRun {
               "no answer came in time; the store may still be made, see `cairn store ls`"};
     }
     if (!made.ok()) return made.status();
-    if (made->open()) {
-      std::fprintf(stderr,
-                   "cairn: %s is open to everybody: the cluster's users do not apply there, and "
-                   "anybody can become its root. Run `cairn user close`, or remove it and "
-                   "create it with --closed. See docs/operating/stores.md#keeping-tenants-apart\n",
-                   name.c_str());
-    }
+    WarnIfOpen(name, *made);
+    // Before the move, which the user need not wait for.
+    if (Status s = request.port() != 0 ? SetFirstPort(request) : OkStatus(); !s.ok()) return s;
     if (Status s = flags_.wait && seeded ? AwaitMove(name) : OkStatus(); !s.ok()) return s;
     Show("created " + name + " on " + Place(*made));
+    if (request.port() != 0) Show(PortLine(request));
     if (seeded && !request.keys().empty()) {
       request.clear_root_password();
       if (Status s = Reshard(frontend::kSplitCall, request); !s.ok()) return s;
@@ -316,10 +370,12 @@ class StoreRun {
     return password;
   }
 
-  Status Upload(const frontend::Invocation& call, cairnpb::StoreRequest* request) {
+  // Gives the request an upload. The result sends its next bytes.
+  std::function<Status(std::string_view)> BeginUpload(cairnpb::StoreRequest* request) {
+    request->set_upload(loop_.random().Next() | 1);
     cairnpb::UploadRequest piece;
     piece.set_upload(request->upload());
-    const auto send = [&](std::string_view bytes) {
+    return [this, piece](std::string_view bytes) mutable {
       loop_.RunTurn(env::Duration(0));  // its clock stood still while the file was read
       for (size_t at = 0; at < bytes.size(); at += kUploadBytes) {
         piece.set_data(std::string(bytes.substr(at, kUploadBytes)));
@@ -328,9 +384,6 @@ class StoreRun {
       }
       return OkStatus();
     };
-    const auto note = SendStoreBackup(files_, call, flags_.volume, request, send);
-    if (note.ok()) Show(*note);
-    return note.status();
   }
 
   // A move takes as long as its data needs. But one that waits for a broken member may never end.
@@ -438,6 +491,19 @@ Result<int> RunStoreVerb(const frontend::Invocation& call, const client::Options
   return status.ok() ? *status : client::Failed(status.status());
 }
 
+Status CheckFill(client::BlockingClient& members, const cairnpb::StoreRequest& request) {
+  const StoreFlags none;
+  return StoreRun(members, none, nullptr).CheckFill(request);
+}
+
+Status FillStore(client::BlockingClient& members, const cairnpb::StoreRequest& request,
+                 env::File& snapshot) {
+  StoreFlags flags;
+  flags.verb = "create";
+  flags.names = {request.name()};
+  return StoreRun(members, flags, nullptr).Fill(request, snapshot);
+}
+
 std::vector<frontend::FlagGroup> FlagsWith(std::vector<frontend::Flag> create) {
   create.insert(
       create.end(),
@@ -476,6 +542,7 @@ own, `compact`, `save` and the `disarm` of a sharded store need its root instead
        {"status", "NAME...", "show stores or shards with their replicas", RunStore},
        {"move", "NAME...", "move stores or shards to other members, while they serve", RunStore},
        {"quota", "NAME SIZE", "set the space quota, as --quota does", RunStore},
+       {"port", "NAME PORT", "set the port, as --port does", RunStore},
        {"shard", "NAME [KEY...]", "shard a plain store while it serves; this cannot be undone",
         RunStore},
        {"split", "NAME [KEY...]", "begin shards at the keys, or halve a shard (shop.3)", RunStore},
@@ -493,12 +560,13 @@ own, `compact`, `save` and the `disarm` of a sharded store need its root instead
       FlagsWith({{"quota", "SIZE",
                   "the space quota, such as 500MB or 8GiB; also none, and default for the members' "
                   "--quota-backend-bytes"},
+                 {"port", "PORT", "every member takes the store's clients at this port; also none"},
                  {"sharded", "", "spread its keys over several Raft groups, with balancing on"},
                  {"split-at", "KEYS", "further shards begin at these keys, with commas"},
                  {"prefix", "TEXT", "restore only the keys with this prefix"},
                  {"skip-hash-check", "", "accept etcd's snapshot with a missing or wrong hash"},
                  {"bump-revision", "N", "raise the backup's revision by N, and compact there"}}),
-      "cairn store create shop --quota=8GiB --closed",
+      "cairn store create shop --port=2401 --quota=8GiB --closed",
       R"(0 if it is done. 1 if not; the message says why. 2 if a flag or a name is wrong. 3 if
 `status` finds that a store needs attention.)"};
 }

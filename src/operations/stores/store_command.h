@@ -12,6 +12,13 @@ namespace cairnpb {
 class StoreRequest;
 }
 
+namespace cairn::client {
+class BlockingClient;
+}
+namespace cairn::env {
+class File;
+}
+
 namespace cairn::stores {
 
 frontend::Command StoreCommand();
@@ -27,5 +34,12 @@ using OnCreated = std::function<Status(const cairnpb::StoreRequest&)>;
 // As Verb::run. `created` may be null.
 Result<int> RunStoreVerb(const frontend::Invocation& call, const client::Options& options,
                          const StoreFlags& flags, OnCreated created);
+
+// ---- For `cairn migrate`. The request is for Stores/Fill, and errors say what to do.
+
+Status CheckFill(client::BlockingClient& members, const cairnpb::StoreRequest& request);
+// It waits until the store is on its members again, and prints where that is.
+Status FillStore(client::BlockingClient& members, const cairnpb::StoreRequest& request,
+                 env::File& snapshot);
 
 }  // namespace cairn::stores

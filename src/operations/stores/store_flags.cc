@@ -37,6 +37,12 @@ Status ReadQuota(const std::string& given, cairnpb::StoreRequest* to) {
   return OkStatus();
 }
 
+Status ReadPort(const std::string& given, cairnpb::StoreRequest* to) {
+  const Result<uint16_t> port = placement::ParsePort(given);
+  if (port.ok()) to->set_port(*port);
+  return port.status();
+}
+
 Status ReadValues(const frontend::Invocation& call, cairnpb::StoreRequest* request) {
   for (const std::string& keys : call.All("split-at")) {
     for (const std::string_view key : Split(keys, ',')) request->add_keys(std::string(key));
@@ -57,6 +63,8 @@ Status ReadValues(const frontend::Invocation& call, cairnpb::StoreRequest* reque
     if (number < 1) return Invalid("--bump-revision=" + Quoted(bump) + ": give a number above 0");
     request->set_bump_revision(static_cast<uint64_t>(number));
   }
+  if (Status s = call.Has("port") ? ReadPort(call.Get("port"), request) : OkStatus(); !s.ok())
+    return s;
   request->set_skip_hash_check(call.On("skip-hash-check"));
   return call.Has("quota") ? ReadQuota(call.Get("quota"), request) : OkStatus();
 }
@@ -66,6 +74,8 @@ Status TakeOperands(StoreFlags* flags) {
   std::vector<std::string>& words = flags->names;
   if (flags->verb == "quota") {
     if (Status s = ReadQuota(words.back(), &flags->request); !s.ok()) return s;
+  } else if (flags->verb == "port") {
+    if (Status s = ReadPort(words.back(), &flags->request); !s.ok()) return s;
   } else if (flags->verb == "balance") {
     flags->request.set_balanced(words.back() == "on");
   } else if (IsAmong(flags->verb, "shard split merge")) {
@@ -85,6 +95,7 @@ Status CheckTogether(const StoreFlags& flags) {
     return Invalid("--split-at needs --sharded");
   if (std::ranges::any_of(request.keys(), &std::string::empty))
     return Invalid("a shard cannot begin at an empty key");
+  if (request.port() != 0 && flags.names.size() > 1) return Invalid("--port is for one store");
   if (request.has_copies() && !request.members().empty())
     return Invalid("give --members or --copies, not both");
   if (flags.verb == "move" && !request.has_copies() && request.members().empty())

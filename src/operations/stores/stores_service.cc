@@ -15,6 +15,7 @@
 #include "src/objects/node/store_kind.h"
 #include "src/operations/offline/skipping.h"
 #include "src/operations/stores/balancer.h"
+#include "src/operations/stores/refusals.h"
 #include "src/services/etcd/restore/seeder.h"
 #include "src/services/frontend/call_table.h"
 #include "src/services/frontend/store_calls.h"
@@ -35,6 +36,8 @@ using RecordFuture = env::Future<Result<StoreRecord>>;
 constexpr env::Duration kListTimeout = env::seconds(2);
 constexpr env::Duration kReadinessPoll = env::milliseconds(50);
 constexpr env::Duration kHashTimeout = env::seconds(120);
+// Members tell of their copies once a second.
+constexpr env::Duration kLatestFigures = env::seconds(2);
 
 class Service final : public StoresService {
  public:
@@ -56,6 +59,9 @@ class Service final : public StoresService {
     calls.Add(frontend::kMoveStoreCall, this, &Service::Move);
     calls.Add(frontend::kSetQuotaCall, this, &Service::SetQuota);
     calls.Add(frontend::kSetBalancedCall, this, &Service::SetBalanced);
+    calls.Add(frontend::kSetPortCall, this, &Service::SetPort);
+    calls.Add(frontend::kFillStoreCall, this, &Service::Fill);
+    calls.Add(frontend::kCheckFillCall, this, &Service::CheckFill);
     calls.Add(frontend::kShardStoreCall, this, &Service::Shard);
     calls.Add(frontend::kUploadCall, this, &Service::Upload);
   }
@@ -122,6 +128,7 @@ class Service final : public StoresService {
     if (call.cancelled()) co_return DropUpload(call, ClientHasLeft());
     const Result<member::Where> where = WhereOf(request);
     if (!where.ok()) co_return DropUpload(call, where.status());
+    if (Status s = CheckPort(request); !s.ok()) co_return DropUpload(call, s);
     member::NewStore store{.name = request.name(),
                            .kind = std::string(kind),
                            .where = *where,
@@ -181,8 +188,9 @@ class Service final : public StoresService {
                             sharded ? std::string(placement::kEtcdKind) : store.kind,
                             sharded,
                             ClusterRootHash()};
+    // A frozen etcd has handed out no later revision, so a store that it fills skips none.
     options.skips = request.upload() != 0 && options.bump_revision == 0 &&
-                    offline::HasTokens(store.kind) &&
+                    store.replaces == GroupId() && offline::HasTokens(store.kind) &&
                     host_.group().versions().Allows(apply::kSkips);
     // Root is part of the store's first state, so no crash and no race leaves the store open.
     if (!request.root_password().empty()) {
@@ -225,6 +233,71 @@ class Service final : public StoresService {
     const Result<StoreRecord> planted = co_await Plant(shard);
     if (!planted.ok()) co_return HalfMade(planted.status());
     co_return AnswerToCreate(root, seed->users);
+  }
+
+  // The store of the request, if it may be filled.
+  env::Routine<Result<StoreRecord>> FindFillable(const StoreRequest& request) {
+    const env::Future<Status> map;
+    host_.admin().Refresh(Deadline(), map.Setter());
+    const Status fresh = co_await map;
+    if (!fresh.ok()) co_return fresh;
+    if (Status s = host_.group().versions().Check(placement::kPortsAndReseeding); !s.ok())
+      co_return s;
+    // A new store's leader may not have told of itself yet.
+    for (const env::Time until = executor_.Now() + kLatestFigures;;) {
+      const env::Future<> figures;
+      status_.Refresh(figures.Setter());
+      co_await figures;
+      const cairnpb::Report report = status_.CurrentReport();
+      if (report.has_site())
+        co_return Status(StatusCode::kFailedPrecondition,
+                         "the cluster takes no writes; see `cairn status`");
+      const auto store = std::ranges::find(report.stores(), request.name(), &cairnpb::Store::name);
+      if (store == report.stores().end()) co_return NothingToFill(request.name());
+      if (store->has_leader() || executor_.Now() >= until) {
+        if (Status s = CheckFillable(*store, request, UsersOfCluster()); !s.ok()) co_return s;
+        co_return *host_.stores().Find(GroupId(store->id()));
+      }
+      co_await env::Sleep(executor_, kReadinessPoll);
+    }
+  }
+
+  ClusterUsers UsersOfCluster() {
+    const auth::Directory& users = host_.group().directory();
+    if (!users.enabled()) return ClusterUsers::kOff;
+    return users.closed() ? ClusterUsers::kClosed : ClusterUsers::kHalfOpen;
+  }
+
+  Change CheckFill(const ChangeCall& call) {
+    const Result<StoreRecord> store = co_await FindFillable(call.request);
+    if (!store.ok()) co_return store.status();
+    co_return cairnpb::StoreChanged();
+  }
+
+  Change Fill(const ChangeCall& call) {
+    if (call.request.upload() == 0) co_return Invalid("a snapshot must be uploaded first");
+    const env::Time figures_due = executor_.Now() + kLatestFigures;
+    const Result<StoreRecord> empty = co_await FindFillable(call.request);
+    if (!empty.ok()) co_return DropUpload(call, empty.status());
+    member::NewStore store{.name = empty->name, .replaces = empty->group};
+    store.where.copies = empty->copies;
+    if (empty->copies == empty->wanted.members.size()) store.where.members = empty->wanted.members;
+    const Result<Seeder::Seed> seed = co_await BuildSeed(store, call);
+    if (!seed.ok()) co_return seed.status();
+
+    // A client may have written to the store meanwhile, or so shortly before that no figure showed it.
+    if (executor_.Now() < figures_due)
+      co_await env::Sleep(executor_, figures_due - executor_.Now());
+    StoreRequest request = call.request;
+    request.set_own_users(seed->users);
+    const Result<StoreRecord> still = co_await FindFillable(request);
+    if (!still.ok() || call.cancelled()) {
+      seeder_.Remove(seed->number);
+      co_return still.ok() ? ClientHasLeft() : still.status();
+    }
+    store.seed = seed->number;
+    const Result<StoreRecord> filled = co_await Plant(store);
+    co_return AnswerToCreate(filled, seed->users, "a store is filled from etcd");
   }
 
   // The group begins on this member alone, and then moves to its place.
@@ -316,6 +389,24 @@ class Service final : public StoresService {
     co_return AnswerTo(store, "a store has a new quota");
   }
 
+  Status CheckPort(const StoreRequest& request) {
+    if (request.port() == 0) return OkStatus();
+    if (Status s = CheckNotOwnPort(request.port(), host_.cluster().members); !s.ok()) return s;
+    if (Status s = host_.group().versions().Check(placement::kPortsAndReseeding); !s.ok()) return s;
+    return host_.stores().CheckPortIsFree(static_cast<uint16_t>(request.port()), request.name());
+  }
+
+  Change SetPort(const ChangeCall& call) {
+    if (Status s = CheckWholeStore(call); !s.ok()) co_return s;
+    const uint32_t port = call.request.port();
+    if (Status s = CheckNotOwnPort(port, host_.cluster().members); !s.ok()) co_return s;
+    const RecordFuture change;
+    host_.admin().SetPort(call.request.name(), static_cast<uint16_t>(port), call.deadline,
+                          change.Setter());
+    const Result<StoreRecord> store = co_await change;
+    co_return AnswerTo(store, port != 0 ? "a store has a new port" : "a store has no port");
+  }
+
   void Upload(const frontend::Incoming<frontend::kUploadCall>& call) {
     const cairnpb::UploadRequest& piece = call.request;
     seeder_.Write(piece.upload(), piece.offset(), piece.data(), [call](const Status& status) {
@@ -348,6 +439,12 @@ class Service final : public StoresService {
 
   static Status ClientHasLeft() { return {StatusCode::kCancelled, "the client has left"}; }
 
+  static Status NothingToFill(const std::string& name) {
+    return {StatusCode::kNotFound,
+            "there is no store " + Quoted(name) +
+                "; make it first, with `cairn store create NAME --port=2401`"};
+  }
+
   static Status HalfMade(const Status& why) {
     return {StatusCode::kAborted,
             "the store may lack its shard; remove it, and create it again: " + why.message()};
@@ -358,11 +455,11 @@ class Service final : public StoresService {
     return {why.code(), why.message() + "; it may still be done, see `cairn store ls`"};
   }
 
-  Result<cairnpb::StoreChanged> AnswerToCreate(const Result<StoreRecord>& store, bool users) {
-    Result<cairnpb::StoreChanged> answer = AnswerTo(store, "a store is created");
+  Result<cairnpb::StoreChanged> AnswerToCreate(const Result<StoreRecord>& store, bool users,
+                                               const char* event = "a store is created") {
+    Result<cairnpb::StoreChanged> answer = AnswerTo(store, event);
     if (!answer.ok()) return answer;
-    const auth::Directory& directory = host_.group().directory();
-    answer->set_open(!users && directory.enabled() && !directory.closed());
+    answer->set_open(!users && UsersOfCluster() == ClusterUsers::kHalfOpen);
     return answer;
   }
 

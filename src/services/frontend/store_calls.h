@@ -32,6 +32,12 @@ inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kSetQuotaCal
     "/cairnpb.Stores/SetQuota", Permission::kRoot, AlwaysChanges};
 inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kSetBalancedCall{
     "/cairnpb.Stores/SetBalanced", Permission::kRoot, AlwaysChanges};
+inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kSetPortCall{
+    "/cairnpb.Stores/SetPort", Permission::kRoot, AlwaysChanges};
+inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kFillStoreCall{
+    "/cairnpb.Stores/Fill", Permission::kRoot, AlwaysChanges};
+inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kCheckFillCall{
+    "/cairnpb.Stores/CheckFill", Permission::kRoot, OnlyReads};
 inline constexpr Call<cairnpb::StoreRequest, cairnpb::StoreChanged> kShardStoreCall{
     "/cairnpb.Stores/Shard", Permission::kRoot, AlwaysChanges};
 inline constexpr Call<cairnpb::StoreRequest, cairnpb::Resharding> kSplitCall{

@@ -1,6 +1,7 @@
 // A migration does one thing after another, so it waits for callbacks.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -16,6 +17,11 @@ T Await(env::posix::Loop& loop, Start start) {
   start([&outcome](T value) { outcome.emplace(std::move(value)); });
   while (!outcome) loop.RunTurn(env::seconds(1));
   return *std::move(outcome);
+}
+
+inline void RunFor(env::posix::Loop& loop, env::Duration time) {
+  const env::Time end = loop.NowExact() + time;
+  while (loop.Now() < end) loop.RunTurn(std::min(time, end - loop.Now()));
 }
 
 }  // namespace cairn::etcd::migration

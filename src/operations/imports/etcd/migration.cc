@@ -20,16 +20,10 @@ using restore::BackupRecords;
 
 constexpr env::Duration kMigrationPollInterval = env::milliseconds(20);
 constexpr env::Duration kBetweenReports = env::seconds(1);
-constexpr env::Duration kBetweenAttempts = env::seconds(1);
 // etcd writes its database every 100 ms. If the freeze takes this long, that member is down.
 constexpr env::Duration kLocalTimeout = env::seconds(3);
 
 Status Again(std::string why) { return {StatusCode::kAborted, std::move(why)}; }
-
-Status GaveUp(const Status& why) {
-  return {StatusCode::kUnavailable, "etcd has been out of reach for longer than --timeout: " +
-                                        why.message() + "; start it, and run this command again"};
-}
 
 // What can be read quickly from the local database.
 struct LocalReading {
@@ -85,16 +79,10 @@ class Attempt {
     options_.say("taking a snapshot from " + source_.endpoint().text);
     env::FileSystem& files = dialer_.env().files;
     const std::string path = member_.ScratchPath();
-    const auto file = files.Open(path, env::OpenMode::kCreateNew);
+    auto file = files.Open(path, env::OpenMode::kCreateNew);
     if (!file.ok()) return file.status();
-    if (Status s = source_.Download(**file); !s.ok()) return s;
-    auto snapshot = restore::BackupFile::Open(files, path, /*check_hash=*/true);
-    if (!snapshot.ok()) return snapshot;
-    if (Status s = files.Remove(path); !s.ok()) return s;  // it stays readable while it is open
-    const Result<bool> known = KnowsMember(snapshot->database(), source_.member());
-    if (!known.ok()) return known.status();
-    if (!*known) return Again("another cluster has sent the snapshot");
-    return snapshot;
+    if (Status s = files.Remove(path); !s.ok()) return s;  // it stays usable while it is open
+    return source_.TakeSnapshot(*std::move(file));
   }
 
   Status LoadSnapshot() {
@@ -234,23 +222,15 @@ class Attempt {
 
 Result<restore::MemberSummary> Migrate(env::posix::Loop& loop, client::Dialer& dialer,
                                        const Options& options) {
-  Result<Source> source = Source::Find(loop, dialer);
-  if (!source.ok()) return source.status();  // more likely a wrong flag than a failure
-  for (env::Time reached;;) {
-    if (source.ok()) {
-      auto member = Attempt(loop, dialer, *source, options).Run();
-      if (member.status().code() != StatusCode::kAborted) return member;
-      options.say("beginning again: " + member.status().message());
-      reached = loop.NowExact();
-    } else if (loop.NowExact() > reached + options.timeout) {
-      return GaveUp(source.status());
-    } else {
-      options.say("waiting: " + source.status().message());
-    }
-    const env::Time next = loop.NowExact() + kBetweenAttempts;
-    while (loop.Now() < next) loop.RunTurn(kMigrationPollInterval);
-    source = Source::Find(loop, dialer);
-  }
+  restore::MemberSummary made;
+  const auto attempt = [&](const Source& source) {
+    Result<restore::MemberSummary> member = Attempt(loop, dialer, source, options).Run();
+    if (!member.ok()) return member.status();
+    made = *std::move(member);
+    return OkStatus();
+  };
+  if (Status s = WithSource(loop, dialer, options.timeout, options.say, attempt); !s.ok()) return s;
+  return made;
 }
 
 }  // namespace cairn::etcd::migration

@@ -1,11 +1,13 @@
 #include "src/operations/imports/etcd/source.h"
 
 #include <optional>
+#include <utility>
 
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
 #include "src/base/proto.h"
 #include "src/operations/imports/etcd/await.h"
+#include "src/operations/imports/etcd/final_state.h"
 #include "src/operations/imports/etcd/freeze.h"
 #include "src/services/frontend/client/client.h"
 
@@ -15,6 +17,7 @@ namespace {
 constexpr char kMemberListMethod[] = "/etcdserverpb.Cluster/MemberList";
 // A snapshot that brings nothing for this long counts as broken.
 constexpr env::Duration kLongestSilence = env::seconds(60);
+constexpr env::Duration kBetweenSources = env::seconds(1);
 
 Status Malformed() { return {StatusCode::kInternal, "its answer is malformed"}; }
 
@@ -143,6 +146,17 @@ Status Source::Download(env::File& to) const {
   return end.value_or(broken({StatusCode::kDeadlineExceeded, "it has stopped sending"}));
 }
 
+Result<restore::BackupFile> Source::TakeSnapshot(std::unique_ptr<env::File> scratch) const {
+  if (Status s = Download(*scratch); !s.ok()) return s;
+  auto snapshot =
+      restore::BackupFile::Read(std::move(scratch), endpoint_.text, /*check_hash=*/true);
+  if (!snapshot.ok()) return snapshot;
+  const Result<bool> known = KnowsMember(snapshot->database(), member_);
+  if (!known.ok()) return known.status();
+  if (!*known) return Status(StatusCode::kAborted, "another cluster has sent the snapshot");
+  return snapshot;
+}
+
 Status Source::CheckSender(std::string_view answer) const {
   etcdserverpb::ResponseHeader header;
   if (!header.ParseFromString(std::string(Field(answer, 1)))) return Malformed();
@@ -157,6 +171,32 @@ Status Source::Explain(const Status& why) const {
 Result<std::string> Source::Call(const char* path) const {
   client::Client client(*dialer_, endpoint_);
   return Await<Result<std::string>>(*loop_, [&](auto done) { client.Call(path, "", done); });
+}
+
+Status GaveUp(const Status& why) {
+  return {StatusCode::kUnavailable, "etcd has been out of reach for longer than --timeout: " +
+                                        why.message() + "; start it, and run this command again"};
+}
+
+Status WithSource(env::posix::Loop& loop, client::Dialer& dialer, env::Duration timeout,
+                  absl::FunctionRef<void(const std::string&)> say,
+                  absl::FunctionRef<Status(const Source&)> attempt) {
+  Result<Source> source = Source::Find(loop, dialer);
+  if (!source.ok()) return source.status();  // more likely a wrong flag than a failure
+  for (env::Time reached;;) {
+    if (source.ok()) {
+      Status outcome = attempt(*source);
+      if (outcome.code() != StatusCode::kAborted) return outcome;
+      say("beginning again: " + outcome.message());
+      reached = loop.NowExact();
+    } else if (loop.NowExact() > reached + timeout) {
+      return GaveUp(source.status());
+    } else {
+      say("waiting: " + source.status().message());
+    }
+    RunFor(loop, kBetweenSources);
+    source = Source::Find(loop, dialer);
+  }
 }
 
 }  // namespace cairn::etcd::migration

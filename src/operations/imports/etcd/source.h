@@ -6,7 +6,10 @@
 // Calls run the loop until they have their answer.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +17,7 @@
 #include "src/base/status.h"
 #include "src/env/file.h"
 #include "src/env/posix/loop.h"
+#include "src/services/etcd/restore/backup_file.h"
 #include "src/services/frontend/client/dialer.h"
 #include "src/store/alarm/alarms.h"
 
@@ -34,8 +38,8 @@ class Source {
   // Goes through etcd's log, so a later snapshot has everything that came before this call.
   Result<std::vector<alarm::Alarm>> Alarms() const;
   Status Freeze() const;
-  // Aborted: etcd has failed. Other errors are those of the file.
-  Status Download(env::File& to) const;
+  // `scratch` is empty. Aborted: etcd has failed. Other errors are those of the file.
+  Result<restore::BackupFile> TakeSnapshot(std::unique_ptr<env::File> scratch) const;
 
   // `answer` is a response with a header. Fails if another server has taken the address.
   Status CheckSender(std::string_view answer) const;
@@ -47,6 +51,7 @@ class Source {
   // Sets the ids, and returns the endpoints that may lead to the member.
   Result<std::vector<membership::Url>> ChooseMember();
   Status CheckFit() const;
+  Status Download(env::File& to) const;
   Result<std::string> Call(const char* path) const;
 
   env::posix::Loop* loop_;
@@ -55,5 +60,12 @@ class Source {
   uint64_t cluster_ = 0;
   uint64_t member_ = 0;
 };
+
+// Runs `attempt` with a source, and again with a new one after each Aborted. Once it has reached etcd,
+// it outlasts failures that are shorter than `timeout`. `say` tells people of them.
+Status WithSource(env::posix::Loop& loop, client::Dialer& dialer, env::Duration timeout,
+                  absl::FunctionRef<void(const std::string&)> say,
+                  absl::FunctionRef<Status(const Source&)> attempt);
+Status GaveUp(const Status& why);
 
 }  // namespace cairn::etcd::migration

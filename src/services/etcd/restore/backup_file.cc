@@ -36,17 +36,22 @@ Result<BackupFile> BackupFile::Open(env::FileSystem& files, const std::string& p
   if (!file.ok()) {
     return Status(file.status().code(), "cannot read the backup: " + file.status().message());
   }
-  const Result<uint64_t> size = (*file)->Size();
+  return Read(*std::move(file), path, check_hash);
+}
+
+Result<BackupFile> BackupFile::Read(std::unique_ptr<env::File> file, const std::string& path,
+                                    bool check_hash) {
+  const Result<uint64_t> size = file->Size();
   if (!size.ok()) return size.status();
   const bool has_hash = *size % kUnit == kHashBytes;
   const uint64_t bytes = has_hash ? *size - kHashBytes : *size;
-  const auto database = bolt::Reader::Open(**file, bytes);
+  const auto database = bolt::Reader::Open(*file, bytes);
   if (database.status().code() == StatusCode::kInvalidArgument) {
-    const Result<std::string> begin = env::ReadUpTo(**file, 0, kFileKindBytes);
+    const Result<std::string> begin = env::ReadUpTo(*file, 0, kFileKindBytes);
     return begin.ok() ? archive::NoBackup(path, *begin) : begin.status();
   }
   if (!database.ok()) return Explain(path, database.status());
-  BackupFile backup(path, *std::move(file), bytes, *database);
+  BackupFile backup(path, std::move(file), bytes, *database);
   if (Status s = check_hash ? backup.CheckHash(*size) : OkStatus(); !s.ok()) return s;
   return backup;
 }

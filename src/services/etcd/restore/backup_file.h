@@ -20,7 +20,11 @@ class BackupFile {
  public:
   // Every error has one line, which names the file and says what to do.
   static Result<BackupFile> Open(env::FileSystem& files, const std::string& path, bool check_hash);
+  // The same for a file that is open. `path` is only for messages.
+  static Result<BackupFile> Read(std::unique_ptr<env::File> file, const std::string& path,
+                                 bool check_hash);
 
+  env::File& file() const { return *file_; }
   const bolt::Reader& database() const { return database_; }
   // Adds the file's name to damage that was found in database(), and what to do. Other errors stay.
   Status Explain(const Status& why) const { return Explain(path_, why); }
