@@ -88,6 +88,13 @@ Link LinkOf(const ChangeStore& change) {
   });
 }
 
+Link LinkOf(const ChangePort& change) {
+  cairnpb::StoreRequest request;
+  request.set_name(change.store);
+  request.set_port(change.port);
+  return LinkOf(frontend::kSetPortCall, request, [](const auto&) { return OkStatus(); });
+}
+
 Link LinkOf(const catalogpb::Write& write) {
   return LinkOf(objects::calls::kWrite, write, [](const catalogpb::WriteReply& reply) -> Status {
     if (reply.outcome() == catalogpb::OK) return OkStatus();

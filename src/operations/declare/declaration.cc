@@ -266,8 +266,8 @@ class FileReader : private YamlReader {
 
   void ReadStore(const Item& item, Store::Kind kind) {
     // By Store::Kind.
-    constexpr auto kSettings =
-        std::to_array<std::string_view>({"quota sharded", "quota keep", "quota schedule subtrees"});
+    constexpr auto kSettings = std::to_array<std::string_view>(
+        {"quota sharded port", "quota keep", "quota schedule subtrees"});
     const Fields fields = FieldsOf(item, kSettings.at(static_cast<size_t>(kind)));
     Check(item, placement::CheckName(item.name));
     if (item.name == placement::kDefaultStore || item.name == "files" || item.name == "zookeeper")
@@ -279,6 +279,11 @@ class FileReader : private YamlReader {
     if (const Item* keep = fields["keep"]) ReadHistory(*keep, &store);
     if (const Item* schedule = fields["schedule"]) ReadSchedule(*schedule, &store);
     for (const Item& subtree : Entries(fields["subtrees"])) ReadSubtree(subtree, &store);
+    if (const Item* given = fields["port"]) {
+      const Result<uint16_t> port = placement::ParsePort(Text(*given));
+      if (!port.ok()) return Check(*given, port.status());
+      store.port = *port;
+    }
   }
 
   void ReadWebhook(const Item& item) {

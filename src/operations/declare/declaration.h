@@ -82,6 +82,7 @@ struct Store : Named {
   Kind kind = Kind::kKeys;
   std::optional<uint64_t> quota;  // 0: none
   std::optional<bool> sharded;
+  std::optional<uint16_t> port = {};  // 0: none
 
   std::optional<AtLine<uint64_t>> keep_ms = {};  // of a volume
   // These two are of a file system.

@@ -29,6 +29,10 @@ struct ChangeStore {
   Store store;
   bool creates = false;  // false: it sets the quota
 };
+struct ChangePort {
+  std::string store;
+  uint16_t port = 0;
+};
 // Alone in its stage.
 struct AwaitStores {
   std::vector<Store> stores;
@@ -42,7 +46,7 @@ struct ChangeContents {
   std::variant<History, mount::OperatorRequest> change;
 };
 using Action = std::variant<AuthCall, CloseCluster, ChangeSettings, ChangeStore, AwaitStores,
-                            ChangeContents, catalogpb::Write, auth::LimitChange>;
+                            ChangeContents, ChangePort, catalogpb::Write, auth::LimitChange>;
 
 // The earlier steps that a step must wait for.
 enum class After : uint8_t {

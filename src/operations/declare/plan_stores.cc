@@ -77,6 +77,14 @@ Status PlanStores(const Declaration& all, const cairnpb::StoreList& list, Plan* 
     // A store whose members are all down tells no quota. It must not keep this pod from being ready.
     if (creates || present->has_leader()) awaited.push_back(store);
   }
+  for (const Store& store : all.stores) {
+    const cairnpb::Store* present = listed.Find(store.name);
+    const uint32_t before = present != nullptr ? present->port() : 0;
+    if (!store.port || *store.port == before) continue;
+    const std::string port = *store.port != 0 ? std::to_string(*store.port) : "none";
+    plan->Add(store, "set the port of the store " + store.name + " to " + port,
+              ChangePort{store.name, *store.port});
+  }
   plan->BeginStage();
   if (!awaited.empty()) plan->Add(awaited.front(), "", AwaitStores{awaited});
   return OkStatus();

@@ -282,6 +282,14 @@ TEST_F(ApplyPlanTest, RulesForEventsWaitForTheirWebhook) {
   EXPECT_THAT(Texts(), ElementsAre("remove the event rules of the bucket photos"));
 }
 
+TEST_F(ApplyPlanTest, AStoresPortChangesOnlyIfItIsDeclaredAndDiffers) {
+  for (const char* name : {"same", "silent", "closed"}) HaveStore(name).set_port(2401);
+  Declare("stores: {same: {port: 2401}, silent: {}, closed: {port: none}, fresh: {port: 2402}}");
+  EXPECT_THAT(Texts(),
+              ElementsAre("create the store fresh", "set the port of the store closed to none",
+                          "set the port of the store fresh to 2402", ""));
+}
+
 TEST_F(ApplyPlanTest, AShardedStoreNeedsRoomForItsShard) {
   for (size_t i = 1; i < placement::kMaxStores; ++i) HaveStore("s" + std::to_string(i));
   Declare("stores: [last]");
