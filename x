@@ -69,7 +69,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --containers  the image under Docker and a kubelet: upgrade, lost volumes, growth, restore; needs micromamba; as root
   --disks       disks that rot, fill, hang, come and go, and a simulated month of 100 disks; as root
   --jobs        1,000 random local jobs with real programs, each compared with a plain reference
-  --kubernetes  kube-apiserver on a sharded store during splits, and as a provider; needs micromamba; 2 minutes
+  --kubernetes  kube-apiserver on a sharded store during splits, as a provider, and moved from etcd; needs micromamba
   --library     the ready node saves and sends a state of 1 GiB while commands go on
   --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   --nfs         Linux's NFS client copies a tree and holds locks while the exporting machine is killed; in qemu
@@ -99,7 +99,7 @@ memory        cairn,cairn-load            bench/endurance.py
 --bursts      cairn                       bench/bursts.py
 --disks       cairn,objects_manager_test  tests/integration/s3_disks_endurance.py    e2fsprogs mount
 --jobs        cairn                       tests/integration/jobs_endurance.py
---kubernetes  cairn                       tests/integration/sharding_kubernetes.py   awscli python3-boto3 python3-cryptography python3-jwt
+--kubernetes  cairn                       tests/integration/sharding_kubernetes.py   awscli etcd-server iproute2 python3-boto3 python3-cryptography python3-jwt
 --library     cairn-large-state           build/release/bench/node/cairn-large-state
 --mount       cairn                       tests/integration/mount_endurance.py       fio make rsync
 --nfs         cairn                       tests/integration/export_endurance.py      iproute2 nfs-ganesha-vfs qemu-system-x86 rsync
@@ -261,6 +261,7 @@ cmd_endurance() {
   esac
   prepare_row "$@"
   [ "$name" != --kubernetes ] || "$python" -B tests/integration/sign_on_kubernetes.py "$@"
+  [ "$name" != --kubernetes ] || "$python" -B tests/integration/migrate_kubernetes.py "$@"
   start_row "$@"
 }
 
