@@ -29,7 +29,8 @@ PAGE = "docs/reference/rights.md"
 SECTIONS = {part.partition("\n")[0]: part for part in (ROOT / PAGE).read_text().split("\n## ")}
 LEVELS = re.findall(r"^\| (\w+) \|[^|]*\|$", SECTIONS["Callers"], re.M)[1:]
 CALLERS = dict(re.findall(r"^\| (\w+) \| (\w+) \|.*\|$", SECTIONS["Callers"], re.M)[1:])
-ONLY_KEYS = ("temporary", "narrowed", "orphaned")
+# The other callers are in all sections.
+ONLY_IN = {**dict.fromkeys(("temporary", "narrowed", "orphaned"), ("S3", "STS", "Jobs")), "uploader": ("S3", "Console")}
 STORES = ("default", "shop", "shards", "ledger")
 # These do for a refusal if root gets the same. Error -119: no import is running.
 NOT_OFFERED = re.compile(r"UNIMPLEMENTED|is (not )?a volume|has no hash|only be changed through|error -119")
@@ -150,9 +151,11 @@ def make_callers(cluster, issuer):
     own = [*within("a/"), "volume:ledger", "fs:home"]
     rights = {"idle": [], "neighbour": ["readwrite", *within("b/")], "reader": ["read", *own],
               **dict.fromkeys(("writer", "removed"), ["readwrite", *own, "jobs"]),
+              "uploader": ["readwrite", *(place for place in own if not place.startswith("bucket:")), "jobs"],
               "owner": ["readwrite", *own, *within(""), "bucket:fresh", "jobs"]}
     for name, granted in rights.items():
         cluster.add_user(name, *granted)
+    cluster.must("user", "grant", "uploader", "objects", "bucket:data", "bucket:fresh")
     callers = {name: proofs(name) for name in ("root", *rights)}
     callers |= make_temporary_callers(cluster, issuer, callers)
     cluster.must("user", "rm", "removed", "--yes")
@@ -195,7 +198,7 @@ class Rights(unittest.TestCase):
                  for call in re.findall("`(.*?)`", cell)}
         self.assertEqual(set(calls), set(table), f"these calls differ between the program and {PAGE}")
         wrong = []
-        callers = [name for name in CALLERS if name not in ONLY_KEYS or section in ("S3", "STS", "Jobs")]
+        callers = [name for name in CALLERS if section in ONLY_IN.get(name, (section,))]
         for call in table if only is None else only:
             outcomes = {name: definite(make, self.callers[name], call) for name in callers}
             for name, outcome in outcomes.items():

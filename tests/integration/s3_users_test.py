@@ -154,6 +154,24 @@ class Users(S3Case):
             add_with_key("laptop")
             self.root("user", "rm", "finn", "--yes")
 
+    def test_the_access_objects_changes_no_bucket(self):
+        """rights_test.py makes every call with it."""
+        app, path = self.user("app", "readwrite @", "objects @", "write jobs"), self.path("k")
+        temporary = self.cluster.client(key=app.send(app.sts()).temporary_key())
+        for s3 in (app, temporary):
+            s3.put(self.bucket).ok()  # some clients do so before each upload
+            s3.put(path, b"a").ok()
+            self.assertEqual((s3.read(path), s3.keys(self.bucket)), (b"a", ["k"]))
+            s3.delete(path).ok()
+            self.expect(DENIED, s3.delete(self.bucket))
+            self.expect(DENIED, s3.delete(self.bucket, query={"lifecycle": ""}))
+        self.assertRegex(self.root("key", "ls"), rf"\napp .* write,jobs +{self.bucket}/\* ")
+        self.root("user", "revoke", "app", f"bucket:{self.bucket}")
+        self.expect(DENIED, app.put(path))
+        self.root("user", "grant", "app", "objects", "bucket:*")
+        app.put(path).ok()
+        self.expect(DENIED, app.put("apps-own"))
+
     def test_long_transfers_end_with_the_user(self):
         bert, path = self.user("bert", "readwrite @"), self.path("large")
         bert.put(path, bytes(32 * MIB)).ok()

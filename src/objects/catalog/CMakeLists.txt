@@ -5,5 +5,5 @@ cairn_library(objects_catalog
     event_changes.cc event_reads.cc events.cc
   DEPS cairn_objects_ledger cairn_objects_proto cairn_apply cairn_alarm cairn_auth cairn_lease cairn_mvcc absl::str_format)
 cairn_test(objects_catalog_test SOURCES keys_test.cc lists_test.cc locks_test.cc machine_test.cc restore_test.cc
-    events_test.cc lifecycle_test.cc temporary_keys_test.cc
+    events_test.cc lifecycle_test.cc rights_test.cc temporary_keys_test.cc
   DEPS cairn_objects_catalog cairn_env_sim)

@@ -36,7 +36,7 @@ bool ScreenEvent(CatalogRecords& records, Preconditions& preconditions, std::str
   }
   if (!MayListen(preconditions, prefix) && !MayListen(preconditions, event.key())) return false;
   // A policy may go by tags, and only those of the present object are known.
-  const bool judged = (!bucket.has_policy() && !preconditions.access_key.has_policy()) ||
+  const bool judged = (!bucket.has_policy() && !HasPolicy(preconditions.access_key)) ||
                       (preconditions.FindObject(event.key()) &&
                        preconditions.object.object().id() == event.object().id());
   const auto may = [&](Action::Name action) {
@@ -97,7 +97,8 @@ catalogpb::Outcome ReadEventRules(CatalogRecords& records, Preconditions& precon
   const catalogpb::Outcome outcome =
       preconditions.Enter(bucket, std::nullopt, Action::GetBucketNotification);
   // The permission to list is enough to learn that there are none.
-  if (outcome == catalogpb::ACCESS_DENIED && !preconditions.bucket.has_event_rules())
+  if (outcome == catalogpb::ACCESS_DENIED && !preconditions.bucket.has_event_rules() &&
+      preconditions.access_key.own_policies().empty())
     return preconditions.Enter(bucket, std::nullopt, Action::ListBucket);
   if (outcome == catalogpb::OK) *rules = records.EventRulesOf(preconditions.bucket.id());
   return outcome;
@@ -112,7 +113,7 @@ catalogpb::Outcome AdmitListener(Preconditions& preconditions, std::string_view 
   if (bucket.empty()) {
     if (const catalogpb::Outcome known = preconditions.Identify(); known != catalogpb::OK)
       return known;
-    const bool may = preconditions.MayReadAllBuckets() && !preconditions.access_key.has_policy();
+    const bool may = preconditions.MayReadAllBuckets() && !HasPolicy(preconditions.access_key);
     return may ? catalogpb::OK : catalogpb::ACCESS_DENIED;
   }
   const catalogpb::Outcome outcome = preconditions.Enter(bucket, prefix, Action::ListBucket);

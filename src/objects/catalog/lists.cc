@@ -91,13 +91,14 @@ BegunList ListAccessKeys(mvcc::Store& store, catalogpb::ReadReply* reply) {
                         });
 }
 
-BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key,
+BegunList ListBuckets(mvcc::Store& store, catalogpb::Caller caller, catalogpb::AccessKey key,
                       const auth::Directory* directory, catalogpb::ReadReply* reply) {
   const std::string prefix = catalog_keys::Bucket("");
-  auto take = [reply, directory, key = std::move(key)](const mvcc::KeyValue& record, std::string*) {
+  auto take = [reply, directory, caller = std::move(caller), key = std::move(key)](
+                  const mvcc::KeyValue& record, std::string*) {
     catalogpb::Bucket bucket;
     if (!ParseRecord(record.value, &bucket)) return Verdict::kDamaged;
-    if (IsListedFor(key, directory, bucket)) {
+    if (IsListedFor(caller, key, directory, bucket)) {
       *reply->add_buckets() = std::move(bucket);
     }
     return Verdict::kMore;

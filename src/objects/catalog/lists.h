@@ -20,7 +20,7 @@ using BegunList = Result<std::unique_ptr<Listing>>;
 
 BegunList ListAccessKeys(mvcc::Store& store, catalogpb::ReadReply* reply);
 // Those that `key` may see; all for the operator, whose key is empty.
-BegunList ListBuckets(mvcc::Store& store, catalogpb::AccessKey key,
+BegunList ListBuckets(mvcc::Store& store, catalogpb::Caller caller, catalogpb::AccessKey key,
                       const auth::Directory* directory, catalogpb::ReadReply* reply);
 BegunList ListObjects(mvcc::Store& store, uint64_t bucket, const catalogpb::List& list,
                       catalogpb::ReadReply* reply);

@@ -106,7 +106,8 @@ class PolicyJudge {
  public:
   explicit PolicyJudge(const PolicyQuestion& question)
       : asked_(question),
-        action_(absl::AsciiStrToLower(Action::Name_Name(question.action))),
+        action_(question.alias.empty() ? absl::AsciiStrToLower(Action::Name_Name(question.action))
+                                       : std::string(question.alias)),
         resource_(question.bucket) {
     if (!IsOnBucket(asked_.action)) resource_.append("/").append(asked_.scope.value_or(""));
   }

@@ -21,6 +21,15 @@ inline bool IsOnBucket(Action::Name action) {
   return action >= (IsChange(action) ? Action::CreateBucket : Action::ListBucket);
 }
 
+inline bool HasPolicy(const catalogpb::AccessKey& key) {
+  return key.has_policy() || !key.own_policies().empty();
+}
+
+// Actions that only the own policies of a key are asked about. They have no Action::Name.
+inline constexpr std::string_view kListAllBuckets = "listallmybuckets";
+inline constexpr std::string_view kGetAttributes = "getobjectattributes";
+inline constexpr std::string_view kGetVersionAttributes = "getobjectversionattributes";
+
 // The keys of conditions on tags begin so.
 inline constexpr std::string_view kExistingTag = "s3:existingobjecttag/";
 inline constexpr std::string_view kRequestTag = "s3:requestobjecttag/";
@@ -58,6 +67,7 @@ struct PolicyQuestion {
   std::optional<uint64_t> version = {};
   RequestedLock request_lock = {};
   std::span<const std::string> roles = {};  // of the key's user
+  std::string_view alias = {};  // not empty: the name to match, in place of the action's
 };
 
 enum class PolicyAnswer : uint8_t { kSilent, kAllows, kDenies };

@@ -20,8 +20,8 @@ using GrantScope = std::optional<std::string_view>;
 // The users of the cluster, if it is closed.
 const auth::Directory* ClusterUsers(const CatalogRecords& records);
 // Whether a list of buckets shows it to the key. The operator's key is empty.
-bool IsListedFor(const catalogpb::AccessKey& key, const auth::Directory* directory,
-                 const catalogpb::Bucket& bucket);
+bool IsListedFor(const catalogpb::Caller& caller, const catalogpb::AccessKey& key,
+                 const auth::Directory* directory, const catalogpb::Bucket& bucket);
 Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes);
 
 // The field `version` of a message, which may be missing.
@@ -46,6 +46,9 @@ class Preconditions {
                            std::optional<uint64_t> version = {});
   // After Enter, for a further action. With a `version`, GetObject means GetObjectVersion, and so on.
   bool May(Action::Name action, GrantScope scope, std::optional<uint64_t> version = {});
+  // After Identify. May includes this. `alias` is as in PolicyQuestion.
+  bool OwnPoliciesAllow(Action::Name action, std::string_view bucket_name, GrantScope scope,
+                        std::optional<uint64_t> version = {}, std::string_view alias = {});
   // As Enter, to put any objects that begin with `prefix`.
   catalogpb::Outcome EnterBelow(std::string_view bucket_name, std::string_view prefix);
   // After Enter. These set `object` and `upload`.
@@ -92,11 +95,12 @@ class Preconditions {
  private:
   bool HasOwnRight(Action::Name action, std::string_view bucket_name, GrantScope scope) const;
   bool FindKey();
-  // Whether the policy of a temporary key, if it has one, allows this.
+  // Whether all policies of the key allow this.
   bool KeyAllows(Action::Name action, std::string_view bucket_name, GrantScope scope,
                  std::optional<uint64_t> version = {});
   PolicyAnswer Ask(const catalogpb::Policy& policy, Action::Name action,
-                   std::string_view bucket_name, GrantScope scope, std::optional<uint64_t> version);
+                   std::string_view bucket_name, GrantScope scope, std::optional<uint64_t> version,
+                   std::string_view alias = {});
   bool IsImporting() const;
   PolicyAnswer Ask(Action::Name action, GrantScope scope, std::optional<uint64_t> version);
   // For a request that has the effect of `action` under another name. It needs no Allow for that.

@@ -127,7 +127,8 @@ class CatalogRead {
       case Read::kListAccessKeys:
         return List(ListAccessKeys(store_, reply_));
       case Read::kListBuckets:
-        return List(ListBuckets(store_, preconditions_.access_key, records_.directory, reply_));
+        return List(ListBuckets(store_, read_.caller(), preconditions_.access_key,
+                                records_.directory, reply_));
       case Read::kGetBucket:
         *reply_->add_buckets() = preconditions_.bucket;
         return catalogpb::OK;
@@ -243,6 +244,8 @@ class CatalogRead {
   }
 
   Outcome NotFound(const catalogpb::Get& get) {
+    // Programs from MinIO expect 404, even if their key's policy allows no lists.
+    preconditions_.access_key.clear_own_policies();
     if (!preconditions_.May(Action::ListBucket, read_.key())) return catalogpb::ACCESS_DENIED;
     if (get.has_version()) return catalogpb::NO_SUCH_VERSION;
     if (preconditions_.FindMarker(read_.key()))
@@ -261,7 +264,15 @@ class CatalogRead {
       reply_->mutable_part_checksums()->add_values(all.values(part - 1));
   }
 
+  // Only GetObjectAttributes asks for the sizes of parts.
+  bool MayGetAttributes(const catalogpb::Get& get) {
+    return !get.part_sizes() || preconditions_.OwnPoliciesAllow(
+                                    Action::GetObject, read_.bucket(), read_.key(), VersionIn(get),
+                                    get.has_version() ? kGetVersionAttributes : kGetAttributes);
+  }
+
   Outcome Get(const catalogpb::Get& get) {
+    if (!MayGetAttributes(get)) return catalogpb::ACCESS_DENIED;
     IsVersioned();
     reply_->set_object_lock(preconditions_.bucket.has_lock());
     if (!preconditions_.FindVersion(read_.key(), VersionIn(get))) return NotFound(get);

@@ -35,6 +35,12 @@ class CatalogRecords : private apply::Records<ProtoFormat<DamagedCatalog>> {
 
   bool Find(std::string_view key, google::protobuf::MessageLite* to);
   bool FindBucket(std::string_view name, catalogpb::Bucket* to);
+  // Whether a system record's key begins so. It copies no value.
+  bool HasSystem(std::string_view prefix) const {
+    bool found = false;
+    store_.VisitSystem(prefix, [&found](std::string_view, std::string_view) { found = true; });
+    return found;
+  }
   // In an entry, End saves its changes.
   catalogpb::State& state();
   // Likewise. `key` is that of a system record. The id 0 means that there is no such queue.

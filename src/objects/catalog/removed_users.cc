@@ -22,7 +22,6 @@ void Fields(auto& io, Is<SeenUser> auto& v) { io(v.name, v.id); }
 
 namespace {
 
-constexpr std::string_view kSeenUsersRecord = "catalog/users";
 constexpr std::string_view kRemovedMark = ":removed";
 
 bool FavoursItsUsers(const catalogpb::Policy::Statement& statement) {

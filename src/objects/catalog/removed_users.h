@@ -4,12 +4,17 @@
 
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "proto/cairn/objects.pb.h"
 #include "src/objects/catalog/records.h"
 #include "src/store/auth/directory.h"
 
 namespace cairn::objects {
+
+// Only a command of format 7 makes this system record. So it also proves, at the same entry on all
+// members, that none of them ignores auth::kObjectAccess.
+inline constexpr std::string_view kSeenUsersRecord = "catalog/users";
 
 using UserNames = std::set<std::string, std::less<>>;
 

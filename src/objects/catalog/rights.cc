@@ -1,6 +1,6 @@
 // The part of Preconditions that judges callers. An action must be within the limits of the key, and
 // the bucket's policy must not deny it. Then the policy, or the key's user or account, must allow it.
-// The policy of a temporary key is one of its limits.
+// The policies of a key are among its limits.
 #include "src/store/auth/rights.h"
 
 #include <algorithm>
@@ -9,8 +9,10 @@
 #include "src/objects/catalog/keys.h"
 #include "src/objects/catalog/limits.h"
 #include "src/objects/catalog/preconditions.h"
+#include "src/objects/catalog/removed_users.h"
 #include "src/objects/catalog/temporary_keys.h"
 #include "src/store/auth/directory.h"
+#include "src/store/auth/object_access.h"
 
 namespace cairn::objects {
 namespace {
@@ -60,13 +62,14 @@ bool IsWithinLimits(const catalogpb::AccessKey& key, Action::Name action, std::s
 
 // Unless it asks for `changes`, any right will do: a writer needs the bucket's region too.
 bool HasRightInBucket(const auth::Directory& users, const std::string& name,
-                      std::string_view bucket, bool changes) {
+                      std::string_view bucket, bool changes, bool with_object_access) {
   const auth::User* user = users.FindUser(name);
   if (user == nullptr) return false;
   const std::string begin = auth::BucketRights(bucket), end = catalog_keys::Behind(begin);
   const auto overlaps = [&](const auth::Permission& right) {
-    const bool writes =
-        right.access == auth::Access::kWrite || right.access == auth::Access::kReadWrite;
+    const bool writes = right.access == auth::Access::kWrite ||
+                        right.access == auth::Access::kReadWrite ||
+                        (with_object_access && right.access == auth::kObjectAccess);
     return (writes || (!changes && right.access == auth::Access::kRead)) && right.key < end &&
            (right.key >= begin || right.range_end > begin || right.range_end == auth::kOpenEnd);
   };
@@ -77,19 +80,38 @@ bool HasRightInBucket(const auth::Directory& users, const std::string& name,
   });
 }
 
+// A bucket's name is no secret to a key that may list or locate it.
+bool OwnPoliciesShow(const catalogpb::Caller& caller, const catalogpb::AccessKey& key,
+                     std::string_view bucket) {
+  const TagList& none = catalogpb::SetTags::default_instance().tags();
+  const auto no_tags = [&none]() -> const TagList& { return none; };
+  return std::ranges::all_of(key.own_policies(), [&](const catalogpb::Policy& policy) {
+    const auto ask = [&](Action::Name action, std::string_view alias) {
+      PolicyQuestion question{caller, key, action, bucket, "", false, &none, no_tags};
+      question.alias = alias;
+      return AskPolicy(policy, question);
+    };
+    return (ask(Action::ListBucket, {}) == PolicyAnswer::kAllows ||
+            ask(Action::GetBucketLocation, {}) == PolicyAnswer::kAllows) &&
+           ask(Action::ListBucket, kListAllBuckets) != PolicyAnswer::kDenies;
+  });
+}
+
 }  // namespace
 
 const auth::Directory* ClusterUsers(const CatalogRecords& records) {
   return records.directory != nullptr ? records.directory->cluster() : nullptr;
 }
 
-bool IsListedFor(const catalogpb::AccessKey& key, const auth::Directory* directory,
-                 const catalogpb::Bucket& bucket) {
+bool IsListedFor(const catalogpb::Caller& caller, const catalogpb::AccessKey& key,
+                 const auth::Directory* directory, const catalogpb::Bucket& bucket) {
   if (!IsWithinLimits(key, Action::ListBucket, bucket.name(), std::nullopt)) return false;
   if (key.has_policy() && !ShowsBucket(key.policy(), bucket.name())) return false;
+  if (!OwnPoliciesShow(caller, key, bucket.name())) return false;
   if (key.user().empty()) return key.id().empty() || key.account() == bucket.account();
   const auth::Directory* users = directory->cluster();
-  return users != nullptr && HasRightInBucket(*users, key.user(), bucket.name(), false);
+  return users != nullptr && HasRightInBucket(*users, key.user(), bucket.name(), /*changes=*/false,
+                                              /*with_object_access=*/true);
 }
 
 Action::Name ActionOfSetting(catalogpb::Setting::Kind kind, bool changes) {
@@ -117,9 +139,18 @@ bool Preconditions::FindKey() {
 // An import locks its bucket and passes that bucket's policy, and no action stands for that.
 bool Preconditions::KeyAllows(Action::Name action, std::string_view bucket_name, GrantScope scope,
                               std::optional<uint64_t> version) {
-  return !access_key.has_policy() ||
-         (caller_.import_source().empty() &&
+  if (!HasPolicy(access_key)) return true;
+  return caller_.import_source().empty() && OwnPoliciesAllow(action, bucket_name, scope, version) &&
+         (!access_key.has_policy() ||
           Ask(access_key.policy(), action, bucket_name, scope, version) == PolicyAnswer::kAllows);
+}
+
+bool Preconditions::OwnPoliciesAllow(Action::Name action, std::string_view bucket_name,
+                                     GrantScope scope, std::optional<uint64_t> version,
+                                     std::string_view alias) {
+  return std::ranges::all_of(access_key.own_policies(), [&](const catalogpb::Policy& policy) {
+    return Ask(policy, action, bucket_name, scope, version, alias) == PolicyAnswer::kAllows;
+  });
 }
 
 catalogpb::Outcome Preconditions::Identify() {
@@ -137,7 +168,7 @@ catalogpb::Outcome Preconditions::Identify() {
 
 // A key with limits of its own gets no jobs through its user, unless it asks for them.
 bool Preconditions::MayUseJobs() const {
-  if (access_key.has_policy()) return false;
+  if (HasPolicy(access_key)) return false;
   if (access_key.user().empty()) return access_key.jobs();
   const bool limited =
       access_key.read_only() || access_key.keep_versions() || !access_key.grants().empty();
@@ -163,16 +194,22 @@ bool Preconditions::HasOwnRight(Action::Name action, std::string_view bucket_nam
     return bucket.id() == 0 || bucket.account() == access_key.account();
 
   const auth::Directory& users = *ClusterUsers(records_);
-  if (!scope) return HasRightInBucket(users, access_key.user(), bucket_name, IsChange(action));
+  const auto knows_object_access = [this] { return records_.HasSystem(kSeenUsersRecord); };
+  if (!scope) {
+    return HasRightInBucket(users, access_key.user(), bucket_name, IsChange(action),
+                            knows_object_access());
+  }
   const std::string begin = auth::BucketRights(bucket_name).append(*scope);
   const std::string end =
       governs || all_below_ || IsOnBucket(action) ? catalog_keys::Behind(begin) : "";
   const auth::Caller user{access_key.user()};
   const auto reads = [&] { return users.MayRead(user, {begin, end}).ok(); };
   const auto writes = [&] { return users.MayWrite(user, {begin, end}).ok(); };
-  if (action == Action::ListMultipartUploadParts) return writes() || reads();
   if (governs) return writes() && reads();
-  return IsChange(action) ? writes() : reads();
+  if (IsChange(action) && IsOnBucket(action)) return writes();
+  return (IsChange(action) ? writes() : reads()) ||
+         (action == Action::ListMultipartUploadParts && writes()) ||
+         (auth::HasObjectAccess(users, user.name, {begin, end}) && knows_object_access());
 }
 
 bool Preconditions::May(Action::Name action, GrantScope scope, std::optional<uint64_t> version) {
@@ -204,8 +241,11 @@ bool Preconditions::IsImporting() const {
 }
 
 bool Preconditions::IsDenied(Action::Name action, GrantScope scope) {
-  if (access_key.has_policy() && !IsOnBucket(action) &&
-      Ask(access_key.policy(), action, bucket.name(), scope, std::nullopt) == PolicyAnswer::kDenies)
+  const auto denies = [&](const catalogpb::Policy& policy) {
+    return Ask(policy, action, bucket.name(), scope, std::nullopt) == PolicyAnswer::kDenies;
+  };
+  if (!IsOnBucket(action) && ((access_key.has_policy() && denies(access_key.policy())) ||
+                              std::ranges::any_of(access_key.own_policies(), denies)))
     return true;
   return !predates_format6 && bucket.has_policy() && !caller_.is_operator() && !IsImporting() &&
          !IsOnBucket(action) && Ask(action, scope, std::nullopt) == PolicyAnswer::kDenies;
@@ -221,7 +261,7 @@ PolicyAnswer Preconditions::Ask(Action::Name action, GrantScope scope,
 
 PolicyAnswer Preconditions::Ask(const catalogpb::Policy& policy, Action::Name action,
                                 std::string_view bucket_name, GrantScope scope,
-                                std::optional<uint64_t> version) {
+                                std::optional<uint64_t> version, std::string_view alias) {
   std::optional<Preconditions> tagged;  // another one, so that `object` stays as it is
   const auto existing_tags = [&]() -> const TagList& {
     if (!tagged) {
@@ -235,7 +275,7 @@ PolicyAnswer Preconditions::Ask(const catalogpb::Policy& policy, Action::Name ac
   std::span<const std::string> roles;
   if (user != nullptr) roles = user->roles;
   return AskPolicy(policy, {caller_, access_key, action, bucket_name, scope, all_below_,
-                            request_tags, existing_tags, version, request_lock, roles});
+                            request_tags, existing_tags, version, request_lock, roles, alias});
 }
 
 catalogpb::Outcome Preconditions::Enter(std::string_view bucket_name, GrantScope scope,

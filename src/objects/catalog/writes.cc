@@ -208,6 +208,11 @@ catalogpb::Outcome CatalogWrites::CreateBucket(Preconditions& preconditions, con
   }
   if (bucket.id() != 0)
     return write.has_lock() && !bucket.has_lock() ? catalogpb::NO_OBJECT_LOCK : catalogpb::OK;
+  for (const auto implied :
+       {Action::PutBucketVersioning, Action::PutBucketObjectLockConfiguration}) {
+    if (write.has_lock() && !preconditions.OwnPoliciesAllow(implied, write.bucket(), ""))
+      return catalogpb::ACCESS_DENIED;
+  }
   if (full_) return catalogpb::NO_SPACE;
   catalogpb::State& state = records_.state();
   if (state.buckets() >= kMaxBuckets) return catalogpb::TOO_MANY_BUCKETS;

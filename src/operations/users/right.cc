@@ -9,12 +9,15 @@
 #include "src/base/text.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/services/s3/protocol/names.h"
+#include "src/store/auth/object_access.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::users {
 namespace {
 
-constexpr std::array<std::string_view, 3> kAccessWords = {"read", "write", "readwrite"};
+// By the numbers of auth::Access.
+constexpr std::array<std::string_view, 4> kAccessWords = {"read", "write", "readwrite", "objects"};
+static_assert(kAccessWords[static_cast<size_t>(auth::kObjectAccess)] == "objects");
 
 auth::Permission ForPrefix(auth::Access access, const std::string& prefix) {
   const std::string all(auth::kOpenEnd);
@@ -111,9 +114,12 @@ Status CheckGrantable(std::string_view what) {
 Result<auth::Permission> ParseRight(std::string_view access, std::string_view what) {
   const auto* const word = std::ranges::find(kAccessWords, access);
   if (word == kAccessWords.end())
-    return Invalid(Quoted(access) + " is no kind of access; write read, write or readwrite");
+    return Invalid(Quoted(access) +
+                   " is no kind of access; write read, write, readwrite or objects");
   auto may = static_cast<auth::Access>(word - kAccessWords.begin());
   const auto [kind, rest] = CutAt(what, ':');
+  if (may == auth::kObjectAccess && kind != "bucket")
+    return Invalid("the access objects is only for bucket:NAME[/PREFIX]; write readwrite");
   const bool has_keys = kind == "store" || kind == "bucket";
   // Programs cannot write these without reading.
   if (!has_keys && may == auth::Access::kWrite) may = auth::Access::kReadWrite;

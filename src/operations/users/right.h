@@ -9,7 +9,7 @@
 
 namespace cairn::users {
 
-// `access` is read, write or readwrite. InvalidArgument says what to write.
+// `access` is read, write, readwrite or objects. InvalidArgument says what to write.
 Result<auth::Permission> ParseRight(std::string_view access, std::string_view what);
 // Refuses a right that grants more than it says, or that can never match. Revoking one is fine.
 // ParseRight must have accepted `what`.

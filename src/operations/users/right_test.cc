@@ -18,6 +18,13 @@ TEST(Right, IsShownAsItIsWritten) {
   EXPECT_EQ(DescribeRight({auth::Access::kRead, "a", "k"}), R"(read the keys from "a" to "k")");
 }
 
+TEST(Right, ToObjectsIsOnlyForBuckets) {
+  for (const std::string what : {"bucket:b", "bucket:b/2027/", "bucket:*"})
+    EXPECT_EQ(DescribeRight(ParseRight("objects", what).value()), "objects " + what);
+  for (const char* what : {"store:shop", "fs:home", "volume:v", "zookeeper:/", "jobs"})
+    EXPECT_FALSE(ParseRight("objects", what).ok()) << what;
+}
+
 TEST(Right, HasTheKeysThatServicesAskFor) {
   EXPECT_EQ(ParseRight("read", "store:s/p")->key, auth::StoreRights("s") + "p");
   EXPECT_EQ(ParseRight("read", "bucket:b")->key, auth::BucketRights("b"));

@@ -265,7 +265,8 @@ frontend::Command UserCommand() {
       "users and their permissions in all services",
       R"(WHO is a user, or role:NAME. ACCESS is read, write or readwrite. WHAT is
 store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE][,root_squash], volume:NAME,
-zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store.
+zookeeper:/PATH or jobs. The NAME * means all, but store:* leaves out the default store. For a
+bucket, the ACCESS objects reads and writes its objects, but cannot change the bucket itself.
 
 The permissions apply once `close` or `etcdctl auth enable` has closed the cluster. With
 authentication on, this command needs the role root, except to see yourself and your limit, and to

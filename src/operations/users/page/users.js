@@ -63,11 +63,11 @@ function changeOwnPassword(user) {
 // Without `who`, it makes a role.
 function grant(who, reload) {
   const [role, what] = [textInput({ required: "" }), textInput({ required: "", placeholder: "bucket:photos/2027/" })];
-  const access = html("select", {}, ["read", "readwrite", "write"].map((each) => html("option", {}, each)));
+  const access = html("select", {}, ["read", "readwrite", "write", "objects"].map((each) => html("option", {}, each)));
   ask(who ? "Grant a permission" : "New role", [
     !who && field("Name", role), field(who ? "Permission" : "Its first permission", what),
     small("store:NAME[/PREFIX], bucket:NAME[/PREFIX], fs:NAME[/SUBTREE], volume:NAME, zookeeper:/PATH or jobs"),
-    field("Access", access),
+    field("Access", access), small("objects reads and writes a bucket's objects, but cannot change the bucket."),
   ], who ? "Grant" : "Add", () => {
     const target = who ?? ROLE + role.value;
     return change("grant", reload ?? (() => visit(target)),

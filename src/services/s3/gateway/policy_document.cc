@@ -93,11 +93,14 @@ bool IsOnlyForOtherServices(const Json& statement) {
 
 // Programs write one policy for S3 and other services, whose names have become empty patterns.
 // What matches nothing does no harm where it allows. Where it forbids, it may be misspelled.
-std::string FindSessionMisfit(const Statement& statement) {
+std::string FindSessionMisfit(const Statement& statement, bool stored) {
   for (const std::string& action : statement.actions()) {
     if (action.empty()) continue;
-    if (statement.deny() != statement.not_action() && ActionsMatching(action).empty() &&
-        action != "listallmybuckets")
+    const bool is_alias =
+        action == objects::kListAllBuckets ||
+        (stored && (objects::MatchesPattern(action, objects::kGetAttributes) ||
+                    objects::MatchesPattern(action, objects::kGetVersionAttributes)));
+    if (statement.deny() != statement.not_action() && ActionsMatching(action).empty() && !is_alias)
       return "the action " + Quoted("s3:" + action) + " is not understood";
     if (statement.deny() != statement.not_resource() &&
         std::ranges::count(statement.resources(), std::string_view()) > 0)
@@ -109,11 +112,19 @@ std::string FindSessionMisfit(const Statement& statement) {
 // After a fault it reads on, and keeps the first.
 class PolicyReader {
  public:
-  explicit PolicyReader(std::string_view bucket) : bucket_(bucket) {}
+  // Without a bucket, the policy is that of a key, which is `stored` or temporary.
+  explicit PolicyReader(std::string_view bucket, bool stored = false)
+      : bucket_(bucket), stored_(stored) {}
 
-  const std::string& fault() const { return fault_; }
+  MaybeError Read(std::string_view text, catalogpb::Policy* policy) {
+    ReadPolicy(text, policy);
+    if (fault_.empty()) return std::nullopt;
+    return Error{ErrorCode::kMalformedPolicy,
+                 "the policy is refused: " + fault_ + "; see docs/using/s3-policies.md"};
+  }
 
-  void Read(std::string_view text, catalogpb::Policy* policy) {
+ private:
+  void ReadPolicy(std::string_view text, catalogpb::Policy* policy) {
     if (text.size() > kMaxPolicyBytes) return Refuse("it has more than 20 KiB");
     boost::system::error_code failure;
     boost::json::parser parser;
@@ -144,7 +155,6 @@ class PolicyReader {
     if (policy->statements().empty()) Refuse("it has no Statement");
   }
 
- private:
   bool for_session() const { return bucket_.empty(); }
 
   void Refuse(std::string why) {
@@ -233,7 +243,7 @@ class PolicyReader {
       if (effects != 1 || principals != 0 || actions != 1 || resources != 1)
         Refuse("a Statement needs one each of Effect, Action and Resource, and no Principal");
       statement->set_everybody(true);
-      return Refuse(FindSessionMisfit(*statement));
+      return Refuse(FindSessionMisfit(*statement, stored_));
     }
     if (effects != 1 || principals != 1 || actions != 1 || resources != 1)
       Refuse("a Statement needs one each of Effect, Principal, Action and Resource");
@@ -383,6 +393,7 @@ class PolicyReader {
   }
 
   const std::string bucket_;
+  const bool stored_;
   std::string fault_;
   Statement without_paths_;  // the last parts of the present statement's principals
 };
@@ -391,20 +402,17 @@ class PolicyReader {
 
 MaybeError ParseBucketPolicy(std::string_view text, std::string_view bucket,
                              catalogpb::Policy* policy) {
-  PolicyReader reader(bucket);
-  reader.Read(text, policy);
-  if (!reader.fault().empty()) {
-    return Error{ErrorCode::kMalformedPolicy,
-                 "the policy is refused: " + reader.fault() + "; see docs/using/s3-policies.md"};
-  }
+  if (MaybeError error = PolicyReader(bucket).Read(text, policy)) return error;
   policy->set_text(std::string(text));
   return std::nullopt;
 }
 
 MaybeError ParseSessionPolicy(std::string_view text, catalogpb::Policy* policy) {
-  MaybeError error = ParseBucketPolicy(text, {}, policy);
-  policy->clear_text();
-  return error;
+  return PolicyReader("").Read(text, policy);
+}
+
+MaybeError ParseKeyPolicy(std::string_view text, catalogpb::Policy* policy) {
+  return PolicyReader("", /*stored=*/true).Read(text, policy);
 }
 
 }  // namespace cairn::s3

@@ -20,5 +20,7 @@ MaybeError ParseBucketPolicy(std::string_view text, std::string_view bucket,
                              catalogpb::Policy* policy);
 // The policy of a temporary key has no Principal, and may name any bucket.
 MaybeError ParseSessionPolicy(std::string_view text, catalogpb::Policy* policy);
+// The same for AccessKey::own_policies, which know some further actions.
+MaybeError ParseKeyPolicy(std::string_view text, catalogpb::Policy* policy);
 
 }  // namespace cairn::s3
