@@ -13,6 +13,7 @@
 #include "src/services/frontend/auth_calls.h"
 #include "src/services/frontend/etcd/errors.h"
 #include "src/store/auth/closing.h"
+#include "src/store/auth/object_access.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::etcd {
@@ -20,6 +21,14 @@ namespace {
 
 // auth::kAndClose.
 constexpr version::Version kEnableCloses = version::kSeventh;
+// auth::kObjectAccess. Before that version, it would be stored and permit nothing.
+constexpr version::Version kObjectAccessCounts = version::kSeventh;
+
+bool GrantsObjectAccess(command::Kind kind, std::string_view message) {
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  return kind == command::Kind::kRoleGrantPermission && Parse(message, &request) &&
+         static_cast<auth::Access>(request.perm().permtype()) == auth::kObjectAccess;
+}
 
 }  // namespace
 
@@ -168,12 +177,18 @@ void AuthService::SetClosed(const http::CallInfo& info, std::string_view message
 // ---- Changes of users and roles
 
 void AuthService::ProposeChange(Change change, http::UnaryCall call) {
-  if (change.kind != command::Kind::kAuthEnable || !await_copies_) return ProposeNow(change, call);
+  const bool needs_version =
+      change.kind == command::Kind::kAuthEnable || GrantsObjectAccess(change.kind, change.message);
+  if (!needs_version || !await_copies_) return ProposeNow(change, call);
   // A member that is behind may not know the agreed version.
   const env::Time deadline = change.deadline;
   methods_.CatchUp(deadline, [this, change = std::move(change), call](const Status& fresh) mutable {
     if (!fresh.ok()) return call.Fail(ToEtcdError(fresh));
-    if (versions_.Allows(kEnableCloses)) change.message += auth::kAndClose;
+    if (change.kind == command::Kind::kAuthEnable) {
+      if (versions_.Allows(kEnableCloses)) change.message += auth::kAndClose;
+    } else if (Status s = versions_.Check(kObjectAccessCounts); !s.ok()) {
+      return call.Fail(ToEtcdError(s));
+    }
     ProposeNow(change, call);
   });
 }
