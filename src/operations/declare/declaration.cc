@@ -304,6 +304,15 @@ class FileReader : private YamlReader {
     Check(item, s3::CheckWebhook(webhook));
   }
 
+  // Of `policy` or `policy-file`.
+  std::string PolicyText(const Item& item) {
+    const Result<std::string> text = item.name == "policy-file" ? FileOf(item, PathIn(item))
+                                     : item.value.IsMap()       ? Json(item)
+                                                                : Text(item);
+    Check(item, text.status());
+    return text.ok() ? config::PlainText(*text) : "";
+  }
+
   void ReadPolicy(const Item& item, Bucket* bucket) {
     if (bucket->policy) Refuse(item, "give only one of anonymous, policy and policy-file");
     catalogpb::Policy& policy = bucket->policy.emplace();
@@ -312,11 +321,7 @@ class FileReader : private YamlReader {
       if (!made.ok()) return Check(item, made.status());
       policy = *made;
     } else {
-      const Result<std::string> text = item.name == "policy-file" ? FileOf(item, PathIn(item))
-                                       : item.value.IsMap()       ? Json(item)
-                                                                  : Text(item);
-      if (!text.ok()) return Check(item, text.status());
-      CheckS3(item, s3::ParseBucketPolicy(config::PlainText(*text), bucket->name, &policy));
+      CheckS3(item, s3::ParseBucketPolicy(PolicyText(item), bucket->name, &policy));
     }
     if (bucket->block_public_access == true && objects::IsPublic(policy))
       Refuse(item, "this makes the bucket public, which block-public-access forbids");
@@ -415,9 +420,19 @@ class FileReader : private YamlReader {
       Refuse(item, "buckets needs 1 to 100 entries");
   }
 
+  void ReadKeyPolicies(const Item& item, catalogpb::AccessKey* key) {
+    const std::vector<Item> policies = List(&item);
+    // An empty list must not pass for no limit.
+    if (policies.empty()) Refuse(item, item.name + " needs a policy, or a list of them");
+    if (key->jobs()) Refuse(item, "a key with a policy cannot run jobs; make another for them");
+    for (const Item& each : policies)
+      CheckS3(each, s3::ParseKeyPolicy(PolicyText(each), key->add_own_policies()));
+  }
+
   void ReadKey(const Item& item) {
-    const Fields fields = FieldsOf(
-        item, "id secret-file secret-env user account buckets read-only keep-versions jobs");
+    const Fields fields = FieldsOf(item,
+                                   "id secret-file secret-env user account buckets read-only "
+                                   "keep-versions jobs policy policy-file");
     catalogpb::AccessKey& key = Add(item, keys_).key;
     const auto name = [&](const char* field, const std::string& fallback) {
       const Item* given = fields[field];
@@ -433,6 +448,9 @@ class FileReader : private YamlReader {
     key.set_keep_versions(Bool(fields["keep-versions"]).value_or(false));
     key.set_jobs(Bool(fields["jobs"]).value_or(false));
     if (const Item* buckets = fields["buckets"]) ReadGrants(*buckets, &key);
+    for (const char* field : {"policy", "policy-file"}) {
+      if (const Item* policies = fields[field]) ReadKeyPolicies(*policies, &key);
+    }
     if (key.secret().empty()) Refuse(item, "a key needs secret-file or secret-env");
     Check(item, config::CheckChosenKey(key.id(), key.secret()));
     if (!status().ok()) return;  // all further keys could have one id

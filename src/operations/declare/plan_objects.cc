@@ -253,8 +253,10 @@ class ObjectsPlanner {
 
   void WriteKey(const Key& wanted, bool exists) {
     catalogpb::Write write;
-    *write.mutable_add_access_key() = wanted.key;
-    write.set_replaces_key(exists);
+    // A member of 0.5.0 refuses the wrapper. It would take the key, and ignore its policies.
+    catalogpb::Write& inner = wanted.key.own_policies().empty() ? write : *write.mutable_extended();
+    *inner.mutable_add_access_key() = wanted.key;
+    inner.set_replaces_key(exists);
     plan_.Add(wanted, (exists ? "update the key " : "create the key ") + wanted.name, write);
   }
 

@@ -30,6 +30,8 @@ namespace {
 
 // See members_secret.h.
 constexpr version::Version kLaterSecrets = version::kSeventh;
+// AccessKey::own_policies, which earlier members would store and ignore.
+constexpr version::Version kPoliciesOfKeys = version::kSeventh;
 
 Result<catalogpb::WriteReply> OnlyReplyOf(const Result<std::string>& applied) {
   if (!applied.ok()) return applied.status();
@@ -191,8 +193,12 @@ OperatorCalls::Later<catalogpb::WriteReply> OperatorCalls::Write(
   using catalogpb::Write;
   catalogpb::Batch batch;
   batch.set_time(host_.executor().UnixNanos() / 1'000'000);
-  Write& write = *batch.add_writes() = call.request;
+  Write& write = *batch.add_writes() =
+      call.request.has_extended() ? call.request.extended() : call.request;
   if (write.has_format5_key()) write.set_allocated_add_access_key(write.release_format5_key());
+  const bool has_policies = !write.add_access_key().own_policies().empty();
+  if (Status s = has_policies ? files.versions().Check(kPoliciesOfKeys) : OkStatus(); !s.ok())
+    co_return s;
   if (write.op_case() != Write::kAddAccessKey && write.op_case() != Write::kRemoveAccessKey &&
       write.op_case() != Write::kSetQuota && !ChangesSettings(write) && !write.has_events()) {
     co_return frontend::MalformedCall();
