@@ -9,6 +9,7 @@
 #include "src/net/http/allowed_hosts.h"
 #include "src/services/etcd/json/json_gateway.h"
 #include "src/services/frontend/etcd/metadata.h"
+#include "src/store/auth/object_access.h"
 #include "src/store/auth/signed_on.h"
 
 namespace cairn::console {
@@ -25,10 +26,14 @@ ConsoleAnswer DescribeUser(member::HostView& host, const ConsoleRequest& request
       const auth::Role* const role = users.FindRole(name);
       if (role == nullptr) continue;
       for (const auth::Permission& right : role->permissions) {
-        JsonObject range;
-        range.Bytes("key", right.key).Bytes("end", right.range_end);
-        if (right.access != auth::Access::kWrite) readable.push_back(range.End());
-        if (right.access != auth::Access::kRead) writable.push_back(range.End());
+        const auto from = [&right](const std::string& first) {
+          return JsonObject().Bytes("key", first).Bytes("end", right.range_end).End();
+        };
+        if (right.access != auth::Access::kWrite) readable.push_back(from(right.key));
+        if (right.access == auth::Access::kRead) continue;
+        // The first key of a bucket's range stands for the bucket itself.
+        writable.push_back(
+            from(right.access == auth::kObjectAccess ? right.key + '\0' : right.key));
       }
     }
   }

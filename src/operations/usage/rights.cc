@@ -10,6 +10,7 @@
 #include "src/cluster/placement/store_map.h"
 #include "src/objects/catalog/keys.h"
 #include "src/objects/node/store_kind.h"
+#include "src/store/auth/object_access.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::usage {
@@ -39,6 +40,8 @@ std::vector<Range> RangesOf(const UsageRow& row) {
 }
 
 bool Gives(const auth::Permission& permission, auth::Access access) {
+  if (permission.access == auth::kObjectAccess)
+    return permission.key.starts_with(std::string(auth::kRightsRoot) + "bucket/");
   return permission.access == access || permission.access == auth::Access::kReadWrite;
 }
 

@@ -6,6 +6,7 @@
 #include "src/base/text.h"
 #include "src/objects/catalog/keys.h"
 #include "src/store/auth/directory.h"
+#include "src/store/auth/object_access.h"
 #include "src/store/auth/rights.h"
 
 namespace cairn::s3 {
@@ -49,8 +50,9 @@ std::vector<KeyPlace> PlacesOf(const catalogpb::AccessKey& key, const auth::Dire
     const std::string begin = std::string(kAllBuckets) + path;
     // etcdctl can also grant a single object.
     for (const std::string& end : {objects::catalog_keys::Behind(begin), std::string()}) {
-      const KeyPlace place{path, !end.empty(), users.MayRead(user, {begin, end}).ok(),
-                           !key.read_only() && users.MayWrite(user, {begin, end}).ok()};
+      const bool both = auth::HasObjectAccess(users, user.name, {begin, end});
+      const KeyPlace place{path, !end.empty(), both || users.MayRead(user, {begin, end}).ok(),
+                           !key.read_only() && (both || users.MayWrite(user, {begin, end}).ok())};
       const auto covers = [&](const KeyPlace& wider) {
         return wider.is_prefix && path.starts_with(wider.path) && (wider.reads || !place.reads) &&
                (wider.writes || !place.writes);
@@ -62,10 +64,12 @@ std::vector<KeyPlace> PlacesOf(const catalogpb::AccessKey& key, const auth::Dire
   return places;
 }
 
-std::string PowersInWords(bool reads, bool writes, bool jobs, bool keeps_versions) {
+std::string PowersInWords(const catalogpb::AccessKey& key, bool reads, bool writes, bool jobs,
+                          bool keeps_versions) {
   std::vector<std::string> words;
   if (reads || writes) words.emplace_back(writes ? "write" : "read");
-  if (jobs) words.emplace_back("jobs");
+  if (jobs && key.own_policies().empty()) words.emplace_back("jobs");
+  if (!words.empty() && !key.own_policies().empty()) words.emplace_back("policy");
   if (keeps_versions) words.emplace_back("keep-versions");
   return words.empty() ? "nothing" : Join(words, ",");
 }
@@ -76,14 +80,14 @@ KeyRow RowOfKey(const catalogpb::AccessKey& key) {
   std::vector<std::string> places;
   for (const catalogpb::Grant& grant : key.grants()) places.push_back(PathOfGrant(grant) + "*");
   const bool orphan = !key.user().empty() && key.user_id() == 0;
-  return {
-      key.name(),
-      key.id(),
-      key.account(),
-      key.user(),
-      key.created(),
-      orphan ? "nothing" : PowersInWords(true, !key.read_only(), key.jobs(), key.keep_versions()),
-      places.empty() ? "*" : Join(places, ",")};
+  return {key.name(),
+          key.id(),
+          key.account(),
+          key.user(),
+          key.created(),
+          orphan ? "nothing"
+                 : PowersInWords(key, true, !key.read_only(), key.jobs(), key.keep_versions()),
+          places.empty() ? "*" : Join(places, ",")};
 }
 
 KeyRow RowOfKey(const catalogpb::AccessKey& key, const auth::Directory* users) {
@@ -96,7 +100,7 @@ KeyRow RowOfKey(const catalogpb::AccessKey& key, const auth::Directory* users) {
   const bool limited = key.read_only() || key.keep_versions() || !key.grants().empty();
   const bool jobs = lives && (key.jobs() || !limited) &&
                     users->MayWrite({key.user()}, {auth::kJobsRight, {}}).ok();
-  row.may = PowersInWords(!places.empty(), writes, jobs, writes && key.keep_versions());
+  row.may = PowersInWords(key, !places.empty(), writes, jobs, writes && key.keep_versions());
   std::vector<std::string> shown;
   for (const KeyPlace& place : places) {
     shown.push_back(place.path + (place.is_prefix ? "*" : ""));
