@@ -5,8 +5,10 @@
 #include "src/base/text.h"
 #include "src/services/s3/gateway/document.h"
 #include "src/services/s3/gateway/operations.h"
+#include "src/services/s3/gateway/outcomes.h"
 #include "src/services/s3/gateway/records.h"
 #include "src/services/s3/gateway/settings.h"
+#include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/import.h"
 #include "src/services/s3/protocol/times.h"
 
@@ -42,6 +44,26 @@ MaybeError ReadVersioning(const XmlElement& root, catalogpb::Write* write) {
   }
   write->set_set_versioning(status == "Enabled" ? catalogpb::ENABLED : catalogpb::SUSPENDED);
   return std::nullopt;
+}
+
+// Quotas are the operator's, so an import only gives one to its bucket if that has none. Returns the
+// quota that the bucket has then.
+env::Routine<Result<uint64_t>> TakeImportedQuota(Call& call, uint64_t quota) {
+  const catalogpb::ReadReply reply = co_await ReadBucket(call);
+  const catalogpb::Bucket& bucket = reply.buckets(0);
+  const bool imports = bucket.imported().running() &&
+                       call.request().Header(kImportSource) == bucket.imported().source();
+  if (!imports || bucket.quota() != 0) co_return imports ? bucket.quota() : uint64_t{0};
+  catalogpb::Write write;
+  write.mutable_caller()->set_is_operator(true);
+  write.set_bucket(bucket.name());
+  write.set_set_quota(quota);
+  const env::Future<Result<catalogpb::WriteReply>> applied;
+  call.context().client.Write(std::move(write), applied.Setter());
+  const Result<catalogpb::WriteReply> set = co_await applied;
+  // The gateway of a data node may not act as the operator.
+  if (!set.ok() && set.status().code() != StatusCode::kPermissionDenied) co_return set.status();
+  co_return set.ok() && set->outcome() == catalogpb::OK ? quota : uint64_t{0};
 }
 
 }  // namespace
@@ -94,6 +116,10 @@ env::Routine<> CreateBucket(Call& call) {
     return ReadNewBucket(document, call.context().options.region, &tags);
   };
   co_await ReadDocument(call, check);
+  const uint64_t asked = ParseNumber(call.request().Header(kImportQuota).value_or("")).value_or(0);
+  Result<uint64_t> quota = uint64_t{0};
+  if (asked != 0) quota = co_await TakeImportedQuota(call, asked);
+  if (!quota.ok()) co_return call.Fail(ErrorOfStore(quota.status()));
   catalogpb::Write write = call.NewWrite();
   write.set_create_bucket(true);
   co_await call.Write(std::move(write));
@@ -103,7 +129,9 @@ env::Routine<> CreateBucket(Call& call) {
     tagging.mutable_set_setting()->mutable_tags()->Swap(&tags);
     co_await call.Write(std::move(tagging));
   }
-  call.Reply(200, call.Fields().Add("Location", "/" + call.request().bucket));
+  http::AnswerFields& fields = call.Fields().Add("Location", "/" + call.request().bucket);
+  if (*quota != 0) fields.Add(kImportQuota, *quota);
+  call.Reply(200, fields);
 }
 
 env::Routine<> HeadBucket(Call& call) {

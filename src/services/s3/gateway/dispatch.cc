@@ -114,6 +114,7 @@ constexpr auto kWriteHeaders = std::to_array<WriteHeader>({
     {kImportSource, kEveryWrite},
     {kImportEtag, kTakesOrigin},
     {kImportFinished, kTakesBucketOptions},
+    {kImportQuota, kTakesBucketOptions},
     {kImportTime, kTakesOrigin | kTakesBucketOptions},
     {kImportVersion, kTakesOrigin},
     {"x-cairn-producer", kTakesAppend},

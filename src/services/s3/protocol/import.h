@@ -12,6 +12,7 @@ inline constexpr const char* kImportTime = "x-cairn-import-time";
 inline constexpr const char* kImportEtag = "x-cairn-import-etag";
 inline constexpr const char* kImportVersion = "x-cairn-import-version";
 inline constexpr const char* kImportFinished = "x-cairn-import-finished";
+inline constexpr const char* kImportQuota = "x-cairn-import-quota";
 
 // Whether a version can keep this id of another store. Our own are shorter.
 inline bool IsImportedVersion(std::string_view text) {
