@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs the manual's examples for engines of tables, plain and over TLS. A member is killed during each.
-It also tries mc, s5cmd and Terraform's AWS provider, and an import from MinIO, and compares events with MinIO's.
+It also tries mc, s5cmd and Terraform's AWS provider, and an import from MinIO. It compares events and users'
+permissions with MinIO's.
 
 The first run installs the engines from conda-forge into build/engines, with micromamba. That takes about 4 GB.
 """
@@ -17,6 +18,7 @@ from s3_deaths import Deaths
 from s3_manual import example
 from s3_minio import import_from_minio
 from s3_minio_events import compare_events
+from s3_minio_users import compare_users
 from s3_tools import Tools
 
 # pyiceberg needs an older Python than deltalake.
@@ -105,6 +107,7 @@ def main():
         if not options.install:
             import_from_minio(program)
             compare_events(program, mc)
+            compare_users(program, mc)
     for tls in () if options.install or not engines + tools else (False, True):
         print("over TLS" if tls else "plain")
         with S3Cluster(tls=tls) as cluster:

@@ -13,9 +13,18 @@ from s3_imports import LOCKED, TAGS, configure, import_through_kills, retain, ru
 
 
 class DamagedSource(http.server.BaseHTTPRequestHandler):
-    """A proxy for the store at `server.store`. It replaces the bodies and header values in `server.damage`."""
+    """A proxy for the store at `server.store`. It replaces the bodies and header values in `server.damage`, and tells
+    the quotas in `server.quotas` as MinIO does."""
 
     def do_GET(self):
+        if self.path.startswith("/minio/admin/v3/get-bucket-quota?bucket="):
+            quota = self.server.quotas.get(self.path.split("=")[1])
+            body = json.dumps({"quota": quota, "size": 0, "quotatype": "hard"}).encode()
+            self.send_response_only(403 if quota is None else 200)
+            self.send_header("content-length", len(body))
+            self.end_headers()
+            self.wfile.write(body)
+            return
         link, damage = http.client.HTTPConnection(self.server.store), self.server.damage
         link.request(self.command, self.path, headers=dict(self.headers))
         answer = link.getresponse()
@@ -46,6 +55,13 @@ class Import(unittest.TestCase):
         done = run_with_key(self.target, "import-s3", *words, source_key=key or self.source.key)
         self.assertIn(text, done.stdout + done.stderr)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+
+    def start_proxy(self):
+        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), DamagedSource))
+        proxy.store, proxy.damage = self.source.client().address, {}
+        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
+        self.addCleanup(proxy.shutdown)
+        return proxy, f"http://127.0.0.1:{proxy.server_port}"
 
     def test_it_is_equal_after_kills_and_writes(self):
         self.start(plain=["source", "target"])
@@ -83,11 +99,7 @@ class Import(unittest.TestCase):
     def test_a_damaged_source_spoils_neither_bytes_nor_locks(self):
         self.start(plain=["source"])
         there, here = self.source.client(), self.target.client()
-        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), DamagedSource))
-        proxy.store, proxy.damage = there.address, {}
-        threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
-        self.addCleanup(proxy.shutdown)
-        url, note = f"http://127.0.0.1:{proxy.server_port}", {"x-amz-meta-note": "old"}
+        (proxy, url), note = self.start_proxy(), {"x-amz-meta-note": "old"}
         there.put("plain").ok()
         there.put("plain/k", b"good", headers=note).ok()
         there.put("vault", headers=LOCKED).ok()
@@ -113,6 +125,24 @@ class Import(unittest.TestCase):
                 self.assertEqual(copy(), (b"good", b"good", "old", "COMPLIANCE", "ON"))
         self.expect(0, "vault: equal", url, "--yes")
         self.assertEqual(copy(), (b"good", b"good", "new", None, "ON"))
+
+    def test_quotas_come_at_the_end_and_the_rest_is_named(self):
+        self.start(plain=["source"])
+        there, here, (proxy, url) = self.source.client(), self.target.client(), self.start_proxy()
+        proxy.quotas = {"over": 4, "capped": 1000, "free": 0}
+        for bucket in (*proxy.quotas, "untold"):
+            there.put(bucket).ok()
+        there.put("over/k", b"too much").ok()
+        there.begin("free/open")
+        done = run_with_key(self.target, "import-s3", url, "--from-minio", source_key=self.source.key)
+        for text in ("import-s3 users", "over: its quota of", "untold: any quota is left out", "free: its open"):
+            self.assertIn(text, done.stderr)
+        self.assertEqual(self.target.cairn("bucket", "quota", "capped", "2").returncode, 0)
+        self.expect(0, "run `cairn bucket quota capped 1000`", "finish", url, "--from-minio")
+        self.assertEqual(here.read("over/k"), b"too much")
+        here.put("free", headers={"x-cairn-import-quota": "1"}).ok()  # only an import may
+        self.assertEqual([here.put(f"{bucket}/new", b"abc").status == 200 for bucket in proxy.quotas],
+                         [False, False, True])
 
     def test_a_policy_of_minio_keeps_its_meaning(self):
         self.start()

@@ -14,8 +14,10 @@
 #include "src/base/invalid.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/operations/imports/s3/left_out.h"
 #include "src/operations/imports/s3/minio_policy.h"
 #include "src/operations/imports/s3/pass.h"
+#include "src/operations/imports/s3/users_command.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/s3/protocol/encoding.h"
 #include "src/services/s3/protocol/import.h"
@@ -77,9 +79,9 @@ class S3Import {
       return Invalid("--parallel must be a number from 1 to 64");
     const std::string skipped = Join(call_.All("skip"), ",");
     for (const std::string_view name : SplitList(skipped)) {
-      if (std::find(kImportedSettings.begin(), kImportedSettings.end(), name) ==
-          kImportedSettings.end()) {
-        return Invalid("--skip takes tagging, cors, lifecycle, encryption and policy");
+      if (name != "quota" && std::find(kImportedSettings.begin(), kImportedSettings.end(), name) ==
+                                 kImportedSettings.end()) {
+        return Invalid("--skip takes tagging, cors, lifecycle, encryption, policy and quota");
       }
       skipped_.emplace(name);
     }
@@ -162,13 +164,21 @@ class S3Import {
     if (!answer.ok()) return answer.status();
     server_ = absl::AsciiStrToLower(std::string(answer->Header("server").value_or("")));
     if (call_.On("from-minio") || server_.starts_with("minio")) server_ = "minio";
-    if (server_ == "minio" && !buckets_.empty()) {
-      frontend::Complain(
-          "MinIO does not list an object a/b while any version of the object a exists. Such "
-          "objects are neither copied nor compared; if your programs make them, copy them by name "
-          "after `finish`",
-          0);
+    if (buckets_.empty()) return OkStatus();
+    if (server_ != "minio") {
+      frontend::Complain("the source's users, access keys, quotas and objects' ACLs are left out",
+                         0);
+      return OkStatus();
     }
+    frontend::Complain(
+        "MinIO does not list an object a/b while any version of the object a exists. Such "
+        "objects are neither copied nor compared; if your programs make them, copy them by name "
+        "after `finish`",
+        0);
+    frontend::Complain(
+        "users, groups, their policies and their keys move with `cairn import-s3 users`. MinIO's "
+        "configuration is left out, such as identity providers, targets of events and tiers",
+        0);
     return OkStatus();
   }
 
@@ -290,20 +300,16 @@ class S3Import {
     return OkStatus();
   }
 
-  static void NameWhatIsLeftOut(const Side& source) {
-    const auto tell = [&](const char* setting, const char* sign, const std::string& what,
-                          const char* why = ", because Cairn has none") {
-      const Result<std::string> document = source.Setting(setting);
-      if (document.ok() && document->find(sign) != std::string::npos)
-        TellOfBucket(source.bucket, "its " + what + " are left out" + why);
-    };
-    tell("notification", "<Event>", "notifications", "; see docs/using/s3-events.md");
-    tell("replication", "<Rule>", "rules for replication");
-    tell("versioning", "<Exclude", "exceptions from versioning");
-    const Result<std::string> block = source.Setting("publicAccessBlock");
-    if (block.ok() && block->find("<PublicAccessBlock") != block->npos &&
-        block->find(">true<") != block->npos)
-      TellOfBucket(source.bucket, "its public access block is left out; set it after `finish`");
+  // The quota waits for the end, because MinIO may have let the bucket grow beyond it.
+  void ReadQuota(const Side& source) {
+    if (server_ != "minio" || skipped_.contains("quota")) return;
+    const Result<uint64_t> quota = QuotaAtMinio(source);
+    if (!quota.ok())
+      return TellOfBucket(source.bucket, "any quota is left out: " + quota.status().message());
+    if (*quota == 0) return;
+    quotas_[source.bucket] = *quota;
+    if (!call_.Is("finish"))
+      TellOfBucket(source.bucket, "its quota of " + monitor::Size(*quota) + " comes with `finish`");
   }
 
   Result<PassCounts> Pass(const Side& source, const Side& target, const std::string& doing) {
@@ -368,7 +374,9 @@ class S3Import {
     options_.doubts_overwrites =
         copy_created_.contains(bucket) && copy_created_.at(bucket) != created_.at(bucket);
     if (Status s = CopySettings(source, target); !s.ok()) return s;
-    NameWhatIsLeftOut(source);
+    for (const std::string& text : WhatIsLeftOut(source, server_ == "minio"))
+      TellOfBucket(bucket, text);
+    ReadQuota(source);
     options_.depth = Depth::kLists;
     uint64_t behind = UINT64_MAX;
     for (int i = 0; i < kMostCatchUps && behind > 0; ++i) {
@@ -383,6 +391,11 @@ class S3Import {
       const Result<PassCounts> counts = Pass(source, target, "comparing");
       if (!counts.ok()) return counts.status();
       if (counts->differing == 0) {
+        if (counts->with_classes > 0) {
+          TellOfBucket(bucket, "the storage class of " +
+                                   monitor::Counted(counts->with_classes, "version", "versions") +
+                                   " is left out, because Cairn has only STANDARD");
+        }
         frontend::Say(bucket + ": equal, " + VersionsAndSize(counts->versions, counts->bytes));
         return OkStatus();
       }
@@ -393,7 +406,30 @@ class S3Import {
     }
   }
 
+  // A gateway of 0.5.0 refuses the header, and that of a data node ignores it.
+  Status GiveQuota(const std::string& bucket, uint64_t quota) const {
+    s3::ClientRequest request = TargetOf(bucket).For("PUT", "", {});
+    request.headers.emplace_back(s3::kImportQuota, std::to_string(quota));
+    const auto answer = target_->Call(std::move(request));
+    if (!answer.ok() && answer.status().reason() != Reason::kS3NotImplemented)
+      return answer.status();
+    const auto present =
+        s3::ParseNumber(answer.ok() ? answer->Header(s3::kImportQuota).value_or("") : "");
+    if (present == quota) {
+      frontend::Say(bucket + ": its quota is " + monitor::Size(quota));
+    } else {
+      TellOfBucket(bucket, std::string("its quota is left out, because ") +
+                               (present ? "it has another here" : "this gateway cannot set one") +
+                               "; run `cairn bucket quota " + bucket + " " + std::to_string(quota) +
+                               "`");
+    }
+    return OkStatus();
+  }
+
   Status OpenAll() const {
+    for (const auto& [bucket, quota] : quotas_) {
+      if (Status s = GiveQuota(bucket, quota); !s.ok()) return s;
+    }
     for (const std::string& bucket : buckets_) {
       s3::ClientRequest request = TargetOf(bucket).For("PUT", "", {});
       request.headers.emplace_back(s3::kImportFinished, "true");
@@ -413,7 +449,10 @@ class S3Import {
         (options_.empties ? "Remove the copies of " : "End the import, without a comparison, of ") +
         monitor::Listed(buckets_) + "?";
     if (Status s = client::ConfirmAlways(call_, question); !s.ok()) return s;
-    if (!options_.empties) return OpenAll();
+    if (!options_.empties) {
+      frontend::Complain("the source's quotas are left out; see `cairn bucket quota`", 0);
+      return OpenAll();
+    }
     for (const std::string& bucket : buckets_) {
       const Side target = TargetOf(bucket);
       if (Status s = Pass(target, target, "removing").status(); !s.ok()) return s;
@@ -433,6 +472,7 @@ class S3Import {
   BucketTimes created_;  // all buckets of the source
   BucketTimes copy_created_;
   std::vector<std::string> buckets_;
+  std::map<std::string, uint64_t> quotas_;
 };
 
 Result<int> RunS3Import(const frontend::Invocation& call) {
@@ -450,25 +490,31 @@ frontend::Command ImportS3Command() {
       "import-s3",
       frontend::Task::kObjects,
       "copy the buckets of a running MinIO or other S3 store",
-      R"(It keeps versions, times, ETags, tags, locks, policies, and lifecycle and CORS rules, and
-only reads the source. Run it again to go on, or to catch up, which also removes what the source no
-longer has. The copies are read-only until `finish`.
+      R"(It keeps versions, times, ETags, tags, locks, policies, lifecycle and CORS rules, and
+MinIO's quotas. It names what it leaves out, and only reads the source. Run it again to go on, or to
+catch up, which also removes what the source no longer has. The copies are read-only until `finish`.
 
 It needs the variables that `cairn key create` prints. The source's key is in
-SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY.
-See docs/operating/migration.md#moving-from-minio.)",
+SOURCE_AWS_ACCESS_KEY_ID and SOURCE_AWS_SECRET_ACCESS_KEY. `users` needs neither: EXPORT is the file
+of `mc admin cluster iam export`. See docs/operating/migration.md#moving-from-minio.)",
       {{"", kOperands, "copy all buckets, or these, and compare", RunS3Import},
        {"finish", kOperands, "copy and compare once more; if all are equal, allow writes",
         RunS3Import},
        {"keep", kOperands, "allow writes without asking the source", RunS3Import},
-       {"rm", kOperands, "remove the copies of an unfinished import", RunS3Import}},
+       {"rm", kOperands, "remove the copies of an unfinished import", RunS3Import},
+       {"users", "EXPORT FOLDER",
+        "turn MinIO's users, policies and keys into files for `cairn apply`", RunUsersImport}},
       {{"",
         {{"endpoint-url", "URLS", "S3's gateways, with commas; default: AWS_ENDPOINT_URL"},
          {"parallel", "N", "how many keys are copied at once", "8"},
          {"compare-bytes", "", "at the end, read all bytes again on both sides"},
          {"from-minio", "", "the source is a MinIO, although a proxy hides that"},
-         {"skip", "LIST", "leave out a bucket's tagging, cors, lifecycle, encryption or policy"},
-         {"yes", "", "do not ask, even before removing locks, locked versions or a large share"}}}},
+         {"skip", "LIST",
+          "leave out a bucket's tagging, cors, lifecycle, encryption, policy or quota"},
+         {"yes", "", "do not ask, even before removing locks, locked versions or a large share"}}},
+       {"users",
+        {{"root-user", "NAME",
+          "MinIO's root user; without it, root's service accounts are left out"}}}},
       "cairn import-s3 http://127.0.0.1:9100 photos --endpoint-url=http://127.0.0.1:9000",
       "0 if it is done, and all buckets were equal. 1 if not, also while the source changes. 2 if "
       "the command line is wrong."};

@@ -14,7 +14,6 @@ namespace cairn::s3_import {
 namespace {
 
 namespace json = boost::json;
-using PolicyWords = std::set<std::string>;
 
 // MinIO judges a request for the second action by the first.
 struct ActionTwins {
@@ -31,18 +30,6 @@ constexpr auto kActionTwins = std::to_array<ActionTwins>({
     {"s3:PutObjectTagging", "s3:PutObjectVersionTagging", false},
     {"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging", false},
 });
-
-// A string, or a list of them.
-PolicyWords WordsIn(const json::object& parent, const char* name) {
-  PolicyWords words;
-  const json::value* const value = parent.if_contains(name);
-  if (value == nullptr) return words;
-  const json::array items = value->is_array() ? value->get_array() : json::array(1, *value);
-  for (const json::value& item : items) {
-    if (item.is_string()) words.emplace(item.get_string().data(), item.get_string().size());
-  }
-  return words;
-}
 
 bool IsDeny(const json::value& statement) {
   return WordsIn(statement.get_object(), "Effect").contains("Deny");
@@ -93,6 +80,27 @@ Result<bool> TranslateActions(json::object& statement, bool denies, PolicyWords*
 }
 
 }  // namespace
+
+const json::object& ObjectOf(const json::value* value) {
+  static const json::object kNone;
+  return value != nullptr && value->is_object() ? value->get_object() : kNone;
+}
+
+std::string TextOf(const json::value* value) {
+  if (value == nullptr || !value->is_string()) return {};
+  return {value->get_string().data(), value->get_string().size()};
+}
+
+PolicyWords WordsIn(const json::object& parent, const char* name) {
+  PolicyWords words;
+  const json::value* const value = parent.if_contains(name);
+  if (value == nullptr) return words;
+  const json::array items = value->is_array() ? value->get_array() : json::array(1, *value);
+  for (const json::value& item : items) {
+    if (item.is_string()) words.insert(TextOf(&item));
+  }
+  return words;
+}
 
 Result<TranslatedPolicy> TranslateMinioPolicy(const std::string& text) {
   boost::system::error_code failure;

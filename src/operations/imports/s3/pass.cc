@@ -100,7 +100,10 @@ class ImportPass {
       if (!stopped_.ok()) return;
       counts_.present += work.present.size();
       counts_.versions += work.wanted.size();
-      for (const ListedVersion& version : work.wanted) counts_.bytes += version.size;
+      for (const ListedVersion& version : work.wanted) {
+        counts_.bytes += version.size;
+        if (version.has_class) ++counts_.with_classes;
+      }
       if (!done.ok() && done.code() != StatusCode::kNotFound &&
           done.code() != StatusCode::kAlreadyExists) {
         ++counts_.failed;

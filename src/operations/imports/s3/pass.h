@@ -27,6 +27,7 @@ struct PassCounts {
   Removals withheld;
   std::string withheld_example;      // a key
   uint64_t versions = 0, bytes = 0;  // at the source
+  uint64_t with_classes = 0;         // of those
   uint64_t copied = 0, copied_bytes = 0;
   uint64_t differing = 0, failed = 0;  // keys
   std::string example;                 // of a differing key

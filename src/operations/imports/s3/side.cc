@@ -28,6 +28,8 @@ Result<ListedVersion> ParseListed(const s3::XmlElement& entry, bool encoded) {
   if (version.id == "null") version.id.clear();
   version.marker = entry.name == "DeleteMarker";
   version.latest = entry.TextOf("IsLatest") != "false";
+  const std::string_view storage = entry.TextOf("StorageClass").value_or("");
+  version.has_class = !storage.empty() && storage != "STANDARD";
   const auto time = s3::ParseXmlMillis(entry.TextOf("LastModified").value_or(""));
   const auto size = s3::ParseNumber(version.marker ? "0" : entry.TextOf("Size").value_or(""));
   if (version.key.empty() || !time || !size) return NotLikeS3("list");
@@ -42,6 +44,9 @@ Result<ListedVersion> ParseListed(const s3::XmlElement& entry, bool encoded) {
 
 std::optional<Status> JudgeImportAnswer(const s3::ClientAnswer& answer) {
   const int status = answer.status;
+  // So older MinIOs say that a bucket has no quota.
+  if (status == 404 && answer.body.find("\"XMinioAdminNoSuchQuota") != std::string::npos)
+    return OkStatus();
   if (status == 404 || status == 412 || status == 416)
     return Status(StatusCode::kNotFound, "it is not there, or has changed");
   if (status == 405) return Status(StatusCode::kAlreadyExists, "the method is not allowed");

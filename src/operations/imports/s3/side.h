@@ -30,6 +30,7 @@ struct ListedVersion {
   int64_t time = 0;
   bool marker = false;
   bool latest = false;
+  bool has_class = false;  // another storage class than STANDARD
 
   std::string IdAtTarget() const;
 };
