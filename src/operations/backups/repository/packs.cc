@@ -62,6 +62,7 @@ BlobReader::Buffer& BlobReader::BufferOf(PackId pack) {
 }
 
 Result<std::string> BlobReader::Read(const Blob& blob) {
+  if (const auto kept = kept_.find(blob); kept != kept_.end()) return kept->second;
   const std::string name = PackFile(blob.pack);
   Buffer& buffer = BufferOf(blob.pack);
   const uint64_t size = buffer.bytes.size(), end = buffer.offset + size;
@@ -80,6 +81,11 @@ Result<std::string> BlobReader::Read(const Blob& blob) {
       std::string_view(buffer.bytes).substr(blob.offset - buffer.offset, blob.length);
   std::optional<std::string> plain = repository_.cipher().Open(name, blob.offset, sealed);
   if (!plain) return Damaged(blob);
+  if (plain->size() < most_kept_) {
+    if (kept_bytes_ + plain->size() > most_kept_) kept_.clear();
+    kept_bytes_ = (kept_.empty() ? 0 : kept_bytes_) + plain->size();
+    kept_.emplace(blob, *plain);
+  }
   return *std::move(plain);
 }
 

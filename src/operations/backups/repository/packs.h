@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 #include <list>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -47,7 +48,9 @@ class PackWriter {
 // It reads ahead in packs that are read in order, because each request to S3 takes long.
 class BlobReader {
  public:
-  explicit BlobReader(const Repository& repository) : repository_(repository) {}
+  // For reads in any order, it keeps up to `kept_bytes` of the blobs that it has opened.
+  explicit BlobReader(const Repository& repository, size_t kept_bytes = 0)
+      : repository_(repository), most_kept_(kept_bytes) {}
 
   Result<std::string> Read(const Blob& blob);
   // For a blob that opens, but does not decode.
@@ -63,6 +66,8 @@ class BlobReader {
 
   const Repository& repository_;
   std::list<Buffer> buffers_;  // the last one used is first
+  size_t most_kept_, kept_bytes_ = 0;
+  std::map<Blob, std::string> kept_;
 };
 
 }  // namespace cairn::backup

@@ -77,15 +77,17 @@ class ArchiveMaker {
   size_t given_ = 0;  // of these bytes
 };
 
-Status AppendSavedBlocks(BlockReader& saved, objects::ExtentId extent, objects::BlockRange blocks,
-                         std::string* to) {
-  for (uint32_t block = blocks.begin; block < blocks.end; ++block) {
-    const Result<std::string_view> data = saved.Read(extent, block);
-    if (!data.ok()) return data.status();
-    if (data->empty()) return {StatusCode::kDataLoss, "the backup lacks the bytes; try another"};
-    *to += *data;
+// `append` gets the slice's blocks, a few at a time.
+Result<std::string> ReadByBlocks(
+    const objects::Slice& slice,
+    absl::FunctionRef<Status(objects::BlockRange blocks, std::string* to)> append) {
+  std::string data;
+  const objects::BlockRange all = objects::BlocksOf(slice);
+  for (uint32_t block = all.begin; block < all.end; block += kCallBlocks) {
+    if (Status s = append({block, std::min(all.end, block + kCallBlocks)}, &data); !s.ok())
+      return s;
   }
-  return OkStatus();
+  return data.substr(slice.offset % objects::kBlockDataBytes, slice.length);
 }
 
 // What the two sources share.
@@ -107,20 +109,8 @@ class SavedStores : public frontend::SavedCluster {
     return reader.ok() ? archive::NoSuchStore(name_, store, names) : reader.status();
   }
 
-  Result<std::string> Read(const objects::Slice& slice) final {
-    std::string data;
-    const objects::BlockRange all = objects::BlocksOf(slice);
-    for (uint32_t block = all.begin; block < all.end; block += kCallBlocks) {
-      const objects::BlockRange some{block, std::min(all.end, block + kCallBlocks)};
-      if (Status s = AppendBlocks(slice.extent, some, &data); !s.ok()) return s;
-    }
-    return data.substr(slice.offset % objects::kBlockDataBytes, slice.length);
-  }
-
  protected:
   virtual archive::Input InputWith(const std::string& store) = 0;
-  virtual Status AppendBlocks(objects::ExtentId extent, objects::BlockRange blocks,
-                              std::string* to) = 0;
 
   std::string name_;
   std::vector<cairnpb::BackupStore> stores_;
@@ -144,9 +134,8 @@ class InRepository final : public SavedStores {
     return AsArchive(*repository_, std::move(only));
   }
 
-  Status AppendBlocks(objects::ExtentId extent, objects::BlockRange blocks,
-                      std::string* to) override {
-    return AppendSavedBlocks(blocks_, extent, blocks, to);
+  Result<std::string> Read(const objects::Slice& slice) override {
+    return ReadSavedSlice(blocks_, slice);
   }
 
   const std::unique_ptr<Repository> repository_;
@@ -186,18 +175,12 @@ class InFile final : public SavedStores {
  private:
   archive::Input InputWith(const std::string&) override { return archive::InputOf(*file_); }
 
-  Status AppendBlocks(objects::ExtentId extent, objects::BlockRange blocks,
-                      std::string* to) override {
-    if (blocks_) return AppendSavedBlocks(*blocks_, extent, blocks, to);
-    blockspb::Blocks request = NoBlocksOf(extent);
-    request.add_bounds(blocks.begin);
-    request.add_bounds(blocks.end);
-    const Result<blockspb::ReadReply> reply = cluster_->ReadBlocks(request);
-    if (!reply.ok()) return reply.status();
-    *to += reply->data();
-    if (NumbersOf(reply->found()).size() == blocks.end - blocks.begin) return OkStatus();
-    return {StatusCode::kDataLoss,
-            "the cluster no longer has the bytes, and this backup was made without them"};
+  Result<std::string> Read(const objects::Slice& slice) override {
+    if (blocks_) return ReadSavedSlice(*blocks_, slice);
+    Result<std::string> bytes = ReadSliceOnDisks(*cluster_, slice);
+    if (bytes.status().code() != StatusCode::kDataLoss) return bytes;
+    return Status(StatusCode::kDataLoss,
+                  bytes.status().message() + ", and this backup was made without them");
   }
 
   const std::unique_ptr<env::File> file_;
@@ -207,6 +190,32 @@ class InFile final : public SavedStores {
 };
 
 }  // namespace
+
+Result<std::string> ReadSavedSlice(BlockReader& saved, const objects::Slice& slice) {
+  return ReadByBlocks(slice, [&](objects::BlockRange blocks, std::string* to) -> Status {
+    for (uint32_t block = blocks.begin; block < blocks.end;) {
+      const Result<std::string_view> data = saved.Read(slice.extent, block, blocks.end - block);
+      if (!data.ok()) return data.status();
+      if (data->empty()) return {StatusCode::kDataLoss, "the backup lacks the bytes; try another"};
+      *to += *data;
+      block += static_cast<uint32_t>(data->size() / objects::kBlockDataBytes);
+    }
+    return OkStatus();
+  });
+}
+
+Result<std::string> ReadSliceOnDisks(Cluster& cluster, const objects::Slice& slice) {
+  return ReadByBlocks(slice, [&](objects::BlockRange blocks, std::string* to) -> Status {
+    blockspb::Blocks request = NoBlocksOf(slice.extent);
+    request.add_bounds(blocks.begin);
+    request.add_bounds(blocks.end);
+    const Result<blockspb::ReadReply> reply = cluster.ReadBlocks(request);
+    if (!reply.ok()) return reply.status();
+    *to += reply->data();
+    if (NumbersOf(reply->found()).size() == blocks.end - blocks.begin) return OkStatus();
+    return {StatusCode::kDataLoss, "the cluster no longer has the bytes"};
+  });
+}
 
 archive::Input AsArchive(const Repository& repository, Manifest manifest) {
   const auto maker = std::make_shared<ArchiveMaker>(repository, std::move(manifest));

@@ -10,6 +10,13 @@
 
 namespace cairn::backup {
 
+class BlockReader;
+
+// The bytes of a slice as the disks have them: from a repository, or from the running cluster.
+// DataLoss: they are gone.
+Result<std::string> ReadSavedSlice(BlockReader& saved, const objects::Slice& slice);
+Result<std::string> ReadSliceOnDisks(Cluster& cluster, const objects::Slice& slice);
+
 // The bytes of a file of `cairn backup` with the manifest's stores. They are always the same. The
 // repository outlives the result.
 archive::Input AsArchive(const Repository& repository, Manifest manifest);
