@@ -8,6 +8,7 @@
 
 #include "src/base/mutation.h"
 #include "src/base/probe.h"
+#include "src/objects/ledger/list_pages.h"
 #include "src/objects/ledger/slices.h"
 
 namespace cairn::objects {
@@ -49,6 +50,14 @@ void Cut(const StoredSlices& slices, uint64_t start, size_t max_slices, ListRang
   }
 }
 
+Result<bool> ReadListPage(auto& from, const LedgerKey& key, pb::SlicePage* page) {
+  if constexpr (std::is_same_v<decltype(from), ReadSlicePage&>) {
+    return from(key.view(), page);
+  } else {
+    return ReadRecord(from, key, page);
+  }
+}
+
 // Pages only grow, so they also serve an older head of their list.
 template <class From>
 Result<std::vector<Slice>> ReadList(From& from, const pb::SliceList& list, ListRange range,
@@ -61,7 +70,7 @@ Result<std::vector<Slice>> ReadList(From& from, const pb::SliceList& list, ListR
   }
   pb::SlicePage page;
   const auto load = [&](uint32_t number) {
-    const Result<bool> found = ReadRecord(from, LedgerKey::Page(list.id(), number), &page);
+    const Result<bool> found = ReadListPage(from, LedgerKey::Page(list.id(), number), &page);
     return found.ok() && !*found ? ListIsGone() : found.status();
   };
   uint32_t first = 0;
@@ -115,6 +124,11 @@ uint64_t NextOutOfTurn(const pb::LedgerState& state) {
 Result<std::vector<Slice>> ReadSlices(mvcc::Store& store, const pb::SliceList& list,
                                       ListRange range, size_t max_slices) {
   return ReadList(store, list, range, max_slices);
+}
+
+Result<std::vector<Slice>> ReadSlicesFrom(ReadSlicePage read, const pb::SliceList& list,
+                                          ListRange range, size_t max_slices) {
+  return ReadList(read, list, range, max_slices);
 }
 
 uint64_t UnheldTrashEnd(const pb::LedgerState& state) {

@@ -7,31 +7,45 @@
 #include "src/services/mount/machine/view.h"
 
 namespace cairn::mount {
+namespace {
+
+// `get` is as View::Get.
+Result<Source> SourceBy(const auto& get, Ino ino, uint64_t chunk, const Piece& piece) {
+  const uint64_t end = uint64_t{piece.offset} + piece.length;
+  std::string inline_data;
+  Segment segment;
+  const Result<bool> found =
+      piece.inlined ? get(KeyOf(Table::kInlineData, ino.value, chunk, piece.source), &inline_data)
+                    : get(KeyOf(Table::kSegments, piece.source), &segment);
+  if (!found.ok()) return found.status();
+  if (end > (piece.inlined ? inline_data.size() : segment.slice.length)) return DamagedRecord();
+  if (!piece.inlined) {
+    return Source(
+        objects::Slice{segment.slice.extent, segment.slice.offset + piece.offset, piece.length});
+  }
+  const std::string_view bytes = std::string_view(inline_data).substr(piece.offset, piece.length);
+  if ((piece.source & kEncryptedSource) == 0) return Source(SharedBytes::Copy(bytes));
+  return Source(EncryptedBytes{CipherPlace(inline_data, piece.offset), std::string(bytes)});
+}
+
+}  // namespace
 
 Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const Piece> pieces,
                   std::vector<Source>* to) {
+  const auto get = [&store](std::string_view key, auto* record) {
+    return ReadRecord(store, key, record);
+  };
   for (const Piece& piece : pieces) {
-    const uint64_t end = uint64_t{piece.offset} + piece.length;
-    std::string inline_data;
-    Segment segment;
-    const Result<bool> found =
-        piece.inlined ? ReadRecord(store, KeyOf(Table::kInlineData, ino.value, chunk, piece.source),
-                                   &inline_data)
-                      : ReadRecord(store, KeyOf(Table::kSegments, piece.source), &segment);
-    if (!found.ok()) return found.status();
-    if (end > (piece.inlined ? inline_data.size() : segment.slice.length)) return DamagedRecord();
-    if (piece.inlined && (piece.source & kEncryptedSource) != 0) {
-      to->emplace_back(EncryptedBytes{CipherPlace(inline_data, piece.offset),
-                                      inline_data.substr(piece.offset, piece.length)});
-    } else if (piece.inlined) {
-      to->emplace_back(
-          SharedBytes::Copy(std::string_view(inline_data).substr(piece.offset, piece.length)));
-    } else {
-      to->emplace_back(
-          objects::Slice{segment.slice.extent, segment.slice.offset + piece.offset, piece.length});
-    }
+    Result<Source> source = SourceBy(get, ino, chunk, piece);
+    if (!source.ok()) return source.status();
+    to->push_back(*std::move(source));
   }
   return OkStatus();
+}
+
+Result<Source> SourceOf(const View& live, Ino ino, uint64_t chunk, const Piece& piece) {
+  const auto get = [&live](std::string_view key, auto* record) { return live.Get(key, record); };
+  return SourceBy(get, ino, chunk, piece);
 }
 
 Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,

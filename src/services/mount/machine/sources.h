@@ -12,6 +12,8 @@
 
 namespace cairn::mount {
 
+class View;
+
 struct Zeros {
   uint32_t length = 0;
 };
@@ -25,6 +27,9 @@ using Source = std::variant<Zeros, SharedBytes, objects::Slice, EncryptedBytes>;
 // Appends one source for each piece.
 Status AddSources(mvcc::Store& store, Ino ino, uint64_t chunk, std::span<const Piece> pieces,
                   std::vector<Source>* to);
+// The same for one piece, in a file system that need not be running. `live` is of no snapshot.
+Result<Source> SourceOf(const View& live, Ino ino, uint64_t chunk, const Piece& piece);
+
 // Covers the range, except for a hole at its end. The range must end within kMaxFileBytes.
 Result<std::vector<Source>> FindSources(mvcc::Store& store, Ino ino, uint64_t offset,
                                         uint32_t length, uint64_t snapshot = 0);

@@ -126,10 +126,18 @@ Result<std::optional<Upload>> ReadUpload(mvcc::Store& store, int64_t revision) {
 
 Status ReadBlocks(mvcc::Store& store, int64_t revision, uint32_t first, uint32_t count,
                   absl::FunctionRef<void(const Block&)> visit) {
+  const auto keys = [&](mvcc::KeyRange range, mvcc::Visitor add) {
+    return store.Range({.keys = range, .revision = revision}, add).status();
+  };
+  return ReadBlocks(keys, first, count, visit);
+}
+
+Status ReadBlocks(ReadKeys keys, uint32_t first, uint32_t count,
+                  absl::FunctionRef<void(const Block&)> visit) {
   Composer composer(first, visit);
   const auto read = [&](std::string_view key, std::string_view end) {
     const auto add = [&composer](const mvcc::KeyValue& kv) { composer.Add(kv); };
-    return store.Range({.keys = {key, end}, .revision = revision}, add).status();
+    return keys({key, end}, add);
   };
   const uint32_t end = first + count;
   Status status;

@@ -85,5 +85,9 @@ Result<std::optional<Upload>> ReadUpload(mvcc::Store& store, int64_t revision);
 // Visits all of these blocks in order, each whole and with its stored checksum.
 Status ReadBlocks(mvcc::Store& store, int64_t revision, uint32_t first, uint32_t count,
                   absl::FunctionRef<void(const Block&)> visit);
+// The same for a volume that is not in a running store.
+using ReadKeys = absl::FunctionRef<Status(mvcc::KeyRange keys, mvcc::Visitor visit)>;
+Status ReadBlocks(ReadKeys keys, uint32_t first, uint32_t count,
+                  absl::FunctionRef<void(const Block&)> visit);
 
 }  // namespace cairn::volumes
