@@ -11,6 +11,7 @@ cairn_test(env_posix_test
 # These are not part of the installed library.
 if(CAIRN_SERVER)
   cairn_library(env_child SOURCES child.cc DEPS cairn_env_posix)
+  cairn_library(env_folder SOURCES folder.cc DEPS cairn_env_posix)
   cairn_library(env_machine SOURCES machine.cc DEPS cairn_env_posix)
   cairn_library(env_question SOURCES question.cc)
   cairn_library(env_sharing SOURCES sharing.cc DEPS cairn_env)
