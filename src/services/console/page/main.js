@@ -18,6 +18,7 @@ import * as nodes from "./nodes.js";
 import * as objects from "./objects.js";
 import * as overview from "./overview.js";
 import { badge, consoleAt, keepFresh, link } from "./parts.js";
+import * as past from "./past.js";
 import * as raft from "./raft.js";
 import * as signOn from "./sign_on.js";
 import * as trace from "./trace.js";
@@ -39,6 +40,7 @@ const MENU = [
   ["fs", "File systems", fileSystems, "M2 4h6l2 3h10v11H2z"],
   ["volumes", "Volumes", volumes, "M4 5c0-3 14-3 14 0S4 8 4 5v12c0 3 14 3 14 0V5M4 11c0 3 14 3 14 0"],
   ["jobs", "Jobs", jobs, "M6 3l12 8-12 8z"],
+  ["past", "Earlier versions", past, "M3 11a8 8 0 1 0 2.5-5.8M3 3v4h4M11 7v4l3 2"],
   ["usage", "Usage", usage, "M11 3a8 8 0 1 0 8 8h-8zM14 2v6h6q-1-5-6-6"],
   "Access",
   ["users", "Users", users, "M8 4a3 3 0 1 0 .1 0M2 19c0-8 12-8 12 0M14 4c4 0 4 6 0 6M17 14q3 1 3 5"],

@@ -1,5 +1,6 @@
 // What the pages are made of.
 
+import { escaped } from "./bytes.js";
 import { byId, html, show, table } from "./dom.js";
 import { sentence, word } from "./format.js";
 import { isPassing } from "./member.js";
@@ -35,6 +36,9 @@ export const value = (text) => html("pre", { class: "card", tabindex: 0 }, text 
 export const address = (path) => `#/${path.map(encodeURIComponent).join("/").replaceAll("%2F", "/")}`;
 export const link = (path, name = path.at(-1)) => html("a", { href: address(path) }, html("bdi", {}, name));
 export const manualLink = (page, name = "Read more") => link(["manual", page.replace(/^docs\//, "")], name);
+// `name` is spelled as in permissions, in the form of bytes.js.
+export const earlierVersions = (name) => link(["past", "all", escaped(name)], "Earlier versions");
+
 // A message of the member, with links to the pages of the manual that it names.
 export const linked = (text) =>
   text.split(/(?<![^\s(])(docs\/[\w/-]+\.md(?:#[\w-]+)?)/).map((part, i) => (i % 2 ? manualLink(part, part) : part));
