@@ -4,7 +4,7 @@
 # A library that is in no row is a unit of its own. So must be those that go into shared libraries.
 # The units must not need each other in a circle.
 
-cairn_unit(children env_child env_guard env_machine env_question env_replay env_usage)
+cairn_unit(children env_child env_folder env_guard env_machine env_question env_replay env_usage)
 cairn_unit(relay call_audit etcd_errors relay)
 cairn_unit(common_state alarm apply auth background leader lease membership placement trust version witness)
 cairn_unit(member datadir member member_parts service_store)
@@ -49,7 +49,7 @@ if(CAIRN_TESTS)
   cairn_unit(sim_stores sim_primary sim_sharding sim_volumes sim_zookeeper)
 endif()
 
-cairn_cold(activity backup backup_service console declare setup standby unit_accounts unit_imports unit_members
+cairn_cold(activity backup backup_service console declare past setup standby unit_accounts unit_imports unit_members
   unit_offline unit_pki unit_status usage)
 cairn_cold(disks_proto jobs_proto monitor sharding_recovery unit_children unit_config unit_etcd_commands
   unit_jobs_members unit_mount_wiring unit_s3_commands unit_server unit_settings unit_sharding_reshard

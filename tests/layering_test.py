@@ -28,7 +28,7 @@ LAYERS = {
     "src/services/volumes": "format < session state < api sqlite < wiring",
     "src/services/zookeeper": "wire < tree client < machine backup < api import < admin < config < wiring",
     "src/operations": "common logs offline < backups members < disks < trust < users settings < status declare "
-                      "< activity stores setup sites usage < imports",
+                      "< activity stores setup sites past usage < imports",
     "src/operations/backups": ". repository < transfer < wiring < commands",
     "src/operations/users": ". < account < signon",
     "src/program": "data_node < server < witness < cli",

@@ -22,7 +22,7 @@ IMPLEMENTATION_USERS = ("src/program/cli/", "src/operations/backups/commands/", 
                         "src/operations/setup/inventory.cc", "src/operations/setup/departure.cc",
                         "src/services/jobs/programs/", "src/services/jobs/sandbox/",
                         "src/services/mount/fuse/", "src/services/volumes/sqlite/",
-                        "src/operations/stores/local_database.cc",
+                        "src/operations/stores/local_database.cc", "src/operations/past/copier.",
                         "src/operations/backups/repository/folder_place.cc",
                         "src/operations/backups/repository/s3_client.cc")
 # The second one is the kernel's side of a mount. The simulator has a model in its place.

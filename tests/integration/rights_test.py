@@ -255,7 +255,7 @@ class Rights(unittest.TestCase):
         forms = {"nodes": "key=/a", "objects": "target=data&key=a/absent&seconds=1", "fs": "target=home&key=.",
                  "volume": "target=ledger", "buckets/create": "target=fresh", "buckets/delete": "target=data",
                  "objects/put": "target=data&key=a/put", "objects/begin": "target=data&key=a/put",
-                 "buckets/versioning": "target=data&state=Suspended",
+                 "buckets/versioning": "target=data&state=Suspended", "past": "target=store:default/a/",
                  "objects/restore": "target=data&key=a/kept&version=null",
                  **dict.fromkeys(("objects/send", "objects/complete", "objects/abort"),
                                  f"target=data&key=a/put&upload={'0' * 15}1&part=1&etags={'0' * 32}")}

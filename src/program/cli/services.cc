@@ -15,6 +15,7 @@
 #include "src/operations/imports/s3/import_command.h"
 #include "src/operations/imports/zookeeper/import_command.h"
 #include "src/operations/members/member_command.h"
+#include "src/operations/past/service.h"
 #include "src/operations/setup/join_command.h"
 #include "src/operations/stores/store_command.h"
 #include "src/operations/stores/volume_command.h"
@@ -98,6 +99,7 @@ std::span<const frontend::Service> AllServices() {
         primary::AsService(),
         sharding::AsService(),
         backup::AsService(),
+        past::AsService(),
         {.commands = {s3_import::ImportS3Command()}},
         {.commands = setup::JoinCommands()},
         pki::AsService(),
