@@ -2,7 +2,9 @@
 
 import { html, show } from "./dom.js";
 import { ago, number, size, word } from "./format.js";
-import { badge, box, code, consoleAt, fact, FRESH_MS, link, note, rows, section, small, title, tone } from "./parts.js";
+import {
+  badge, box, code, consoleAt, earlierVersions, fact, FRESH_MS, link, note, rows, section, small, title, tone,
+} from "./parts.js";
 
 const SECTIONS = { etcd: "stores", sharded: "stores", file_system: "fs", volume: "volumes" };
 const OWN_PAGES = { zookeeper: ["zookeeper"], files: ["disks"] };
@@ -65,7 +67,7 @@ export const copiesOf = (store) => store && html("div", {},
 // The page of one store. `showOwn(store, report)` fills `own` from this member's copy.
 export function storePage({ root, path: [name] }, above, kind, own, showOwn) {
   const copies = box("details");
-  show(root, title(above, name), own, copies);
+  show(root, title(above, name, earlierVersions(`${kind === "volume" ? kind : "fs"}:${name}`)), own, copies);
   return (report) => {
     const store = storesOf(report, kind).find((each) => each.name === name);
     show(copies, copiesOf(store));

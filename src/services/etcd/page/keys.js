@@ -6,8 +6,8 @@ import { html, show } from "./dom.js";
 import { counted, number, size } from "./format.js";
 import { call, caller, mayWrite, readable } from "./member.js";
 import {
-  address, ask, beginsWith, box, button, checkbox, colour, crumbs, deleteButton, fact, facts, field, followed, link,
-  note, pages, section, small, title, value,
+  address, ask, beginsWith, box, button, checkbox, colour, crumbs, deleteButton, earlierVersions, fact, facts, field,
+  followed, link, note, pages, section, small, title, value,
 } from "./parts.js";
 import { allStores, backupFact, copiesOf, quotaUse, stateFact, storesOf, storeTable } from "./stores.js";
 
@@ -91,7 +91,8 @@ function edit(target, key, revision, bytes, then) {
 }
 
 function openKey(root, target, key) {
-  const head = (...actions) => title(trail(target, folderOf(key)), escaped(key), ...actions);
+  const head = (...actions) => title(trail(target, folderOf(key)), escaped(key),
+    earlierVersions(`store:${target}/${key}`), ...actions);
   const load = followed(root, async () => {
     const [found] = (await call("keys", { target }, { key })).keys;
     if (!found) return [head(), note("There is no such key.")];
@@ -125,7 +126,7 @@ function openStore(root, name, prefix) {
     places: () => readable(rightsOf(name)).map(({ key, single }) => link(placeOf(name, key, single))),
   });
   const narrow = (text) => location.assign(address(placeOf(name, unescaped(text))));
-  show(root, title(link(["stores"], "Stores"), name), top,
+  show(root, title(link(["stores"], "Stores"), name, earlierVersions(`store:${name}/${folder}`)), top,
     section(trail(name, folder), beginsWith(escaped(folder), escaped(prefix), narrow),
       mayChange(name, folder, true) && button("New key", () => edit(name, prefix, 0, "", reload))), keys, bottom);
   return (report) => {

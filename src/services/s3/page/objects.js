@@ -6,8 +6,8 @@ import { counted, day, number, size } from "./format.js";
 import { call, caller, isPassing, mayWrite, readable, rightsToWrite } from "./member.js";
 import { download, findGateway, gatewayHint, share } from "./object_links.js";
 import {
-  address, ask, askToDelete, badge, bdi, beginsWith, box, button, code, crumbs, deleteButton, fact, facts, field, link,
-  manualLink, note, pages, search, section, small, textInput, title,
+  address, ask, askToDelete, badge, bdi, beginsWith, box, button, code, crumbs, deleteButton, earlierVersions, fact,
+  facts, field, link, manualLink, note, pages, search, section, small, textInput, title,
 } from "./parts.js";
 import { quotaUse, storedBytes } from "./stores.js";
 import * as uploads from "./uploads.js";
@@ -138,7 +138,8 @@ function openBucket(root, target, how, prefix, signal) {
   let refused = false; // a policy may allow only the list
   function describe({ bucket, reload }) {
     const manages = (action) => bucket && !prefix && may(action, target, bucket);
-    show(head, single ? title(trail(), prefix) : title(link(["buckets"], "Buckets"), target,
+    const past = earlierVersions(`bucket:${target}/${utf8(single ? prefix : folder)}`);
+    show(head, single ? title(trail(), prefix, past) : title(link(["buckets"], "Buckets"), target, past,
       manages("PutBucketVersioning") && !bucket.lock && versioningButton(bucket, reload),
       manages("DeleteBucket") && deleteBucket(target)));
     show(top, bucket && !single && summary(bucket));

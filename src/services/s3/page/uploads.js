@@ -139,15 +139,14 @@ function forgetStored() {
   for (const row of list.querySelectorAll("li:has(.stored)")) row.remove();
 }
 
+export const add = (target, key, file) => enqueue(list.appendChild(html("li", { tabindex: -1 })), target, key, file);
+
 export function choose(target, folder) {
   const files = html("input", { type: "file", multiple: "", required: "" });
   const where = html("input", { value: folder, placeholder: "The top of the bucket", spellcheck: false });
   ask(`Upload to ${target}`, [field("Files", files), field("Folder", where)], "Upload", async () => {
     forgetStored();
-    for (const file of files.files) {
-      const row = list.appendChild(html("li", { tabindex: -1 }));
-      enqueue(row, target, where.value.replace(/[^/]$/, "$&/") + file.name, file);
-    }
+    for (const file of files.files) add(target, where.value.replace(/[^/]$/, "$&/") + file.name, file);
   });
 }
 

@@ -1,10 +1,12 @@
 // ZooKeeper's tree: #/zookeeper/PATH.
 
-import { asText, escapedLines } from "./bytes.js";
+import { asText, escapedLines, utf8 } from "./bytes.js";
 import { show } from "./dom.js";
 import { counted, day, number, size, span } from "./format.js";
 import { call, readable } from "./member.js";
-import { box, crumbs, fact, facts, link, manualLink, note, pages, section, title, value } from "./parts.js";
+import {
+  box, crumbs, earlierVersions, fact, facts, link, manualLink, note, pages, section, title, value,
+} from "./parts.js";
 import { copiesOf, storesOf } from "./stores.js";
 
 export const tile = {
@@ -35,7 +37,8 @@ export function open({ root, path, report: first, reopen }) {
   const key = `/${names.join("/")}`;
   const [top, children, bottom] = [box("summary"), box("children"), box("details")];
   const above = crumbs("ZooKeeper", key.slice(1, key.lastIndexOf("/") + 1), (prefix) => ["zookeeper", prefix]);
-  show(root, key === "/" ? title(null, "ZooKeeper") : title(above, key), top, children, bottom);
+  const past = earlierVersions(`zookeeper:${utf8(key)}`);
+  show(root, key === "/" ? title(null, "ZooKeeper", past) : title(above, key, past), top, children, bottom);
   if (storesOf(first, "zookeeper").length === 0) {
     show(top, note("No member serves ZooKeeper. ", manualLink(tile.manual)));
     return (report) => storesOf(report, "zookeeper").length > 0 && reopen();
