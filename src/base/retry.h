@@ -29,6 +29,9 @@ inline bool IsRefusedByTls(const Status& error) {
          error.reason() == Reason::kTlsMismatch;
 }
 
+// The other side is there, and says no.
+inline bool IsRefusal(const Status& error) { return !IsOutage(error) || IsRefusedByTls(error); }
+
 // A round tries each endpoint once, without pauses.
 struct RetryRule {
   using Duration = std::chrono::nanoseconds;
@@ -58,9 +61,13 @@ class EndpointErrors {
  public:
   void Note(size_t endpoint, Status error) {
     Status& kept = errors_[endpoint];
-    if (kept.ok() || !Refuses(kept) || Refuses(error)) kept = std::move(error);
+    if (kept.ok() || !IsRefusal(kept) || IsRefusal(error)) kept = std::move(error);
   }
   bool empty() const { return errors_.empty(); }
+  // If so, advice about members that are down would mislead.
+  bool refused() const {
+    return std::ranges::any_of(errors_, [](const auto& each) { return IsRefusal(each.second); });
+  }
 
   // The different messages, with semicolons.
   std::string Text() const {
@@ -68,17 +75,23 @@ class EndpointErrors {
     std::string text;
     for (const bool refusals : {true, false}) {
       for (const auto& [endpoint, error] : errors_) {
-        if (Refuses(error) != refusals || std::ranges::count(said, error.message()) > 0) continue;
+        if (IsRefusal(error) != refusals || std::ranges::count(said, error.message()) > 0) continue;
         text += (said.empty() ? "" : "; ") + error.message();
         said.push_back(error.message());
       }
     }
     return text;
   }
+  // Unavailable, with that text. It IsRefusedByTls if one of the errors is.
+  Status Sum() const {
+    Reason reason = Reason::kNone;
+    for (const auto& [endpoint, error] : errors_) {
+      if (IsRefusedByTls(error)) reason = error.reason();
+    }
+    return {StatusCode::kUnavailable, reason, Text()};
+  }
 
  private:
-  static bool Refuses(const Status& error) { return !IsOutage(error) || IsRefusedByTls(error); }
-
   std::map<size_t, Status> errors_;
 };
 

@@ -38,11 +38,14 @@ TEST(RetryRule, ThePauseDoublesUpToItsLimit) {
 TEST(EndpointErrors, ARefusalCountsBeforeADeadAddress) {
   EndpointErrors errors;
   errors.Note(0, {StatusCode::kUnavailable, "a is dead"});
+  EXPECT_FALSE(errors.refused() || IsRefusedByTls(errors.Sum()));
   errors.Note(1, {StatusCode::kNotFound, "b refuses"});
+  EXPECT_TRUE(errors.refused());
   errors.Note(2, {StatusCode::kUnavailable, Reason::kTlsMismatch, "c has no TLS"});
   errors.Note(1, {StatusCode::kUnavailable, "b is dead"});
   errors.Note(0, {StatusCode::kDeadlineExceeded, "a is silent"});
   EXPECT_EQ(errors.Text(), "b refuses; c has no TLS; a is silent");
+  EXPECT_TRUE(IsOutage(errors.Sum()) && IsRefusedByTls(errors.Sum()));
 }
 
 TEST(EndpointErrors, EqualMessagesAreSaidOnce) {

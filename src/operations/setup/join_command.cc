@@ -5,6 +5,7 @@
 
 #include "proto/cairn/monitor.pb.h"
 #include "src/base/invalid.h"
+#include "src/base/retry.h"
 #include "src/base/text.h"
 #include "src/cluster/datadir/identity.h"
 #include "src/env/posix/guard/names.h"
@@ -315,21 +316,26 @@ class Installer {
 
   // Checks a member by the token's fingerprint, before it learns the secret. Returns its CAs.
   Result<std::string> FindMember(const pki::JoinToken& token) {
-    std::vector<std::string> hosts = {token.host}, errors;
+    std::vector<std::string> hosts = {token.host};
+    EndpointErrors errors;
     hosts.insert(hosts.end(), token.others.begin(), token.others.end());
-    for (const std::string& host : hosts) {
+    for (size_t i = 0; i < hosts.size(); ++i) {
+      const std::string& host = hosts[i];
       // A member that was just started needs a moment.
       MemberCalls stranger(OptionsFor({host}, ""), env::seconds(errors.empty() ? 10 : 0));
       const Result<std::string> shown = stranger.Ask(pki::kAuthorityCall);
       host_ = host;
       if (shown.ok() && pki::Fingerprint(*shown) == token.fingerprint) return shown;
-      errors.push_back(
-          shown.ok() ? host + " is not of the cluster that made the token, so it got no secret"
-                     : shown.status().message());
+      const Status foreign =
+          Invalid(host + " is not of the cluster that made the token, so it got no secret");
+      errors.Note(i, shown.ok() ? foreign : shown.status());
     }
-    return Invalid("no member answers for the token: " + Join(errors, "; ") +
-                   ". Check that one runs, and that the firewalls allow its port " +
-                   pki::kClientPort);
+    const std::string advice =
+        errors.refused()
+            ? "If the CAs were replaced since, `cairn invite` makes a new token"
+            : std::string("Check that one runs, and that the firewalls allow its port ") +
+                  pki::kClientPort;
+    return Invalid("no member answers for the token: " + errors.Text() + ". " + advice);
   }
 
   // With a wrong clock, this machine would blame the member's certificate, and only after a minute.

@@ -5,6 +5,7 @@
 
 #include "src/base/invalid.h"
 #include "src/base/log.h"
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/env/worker.h"
 #include "src/net/tls/admitted.h"
@@ -63,6 +64,7 @@ void NodeRenewal::Start(std::function<void(const Status&)> certified) {
 // It stays with a member that answers, unless that leaves the cluster.
 env::Routine<> NodeRenewal::Run() {
   Status refusal;
+  EndpointErrors errors;  // since the last success
   Rotation<env::Address> rotation(members_, env_.executor.random().Below(members_.size()) + 1);
   for (;;) {
     const env::Address member = rotation.current();
@@ -71,11 +73,13 @@ env::Routine<> NodeRenewal::Run() {
       outcome = co_await Poll();
       if (!outcome.ok()) break;
       settled_ = true;
+      errors = {};
       if (certified_) std::exchange(certified_, nullptr)(OkStatus());
       co_await env::Sleep(env_.executor, kBetweenPolls);
     }
     const bool refused = outcome.code() == StatusCode::kPermissionDenied;
     if (refused) refusal = outcome;
+    if (!outcome.ok()) errors.Note(rotation.index(), outcome);
     rotation.FailOver();
     settled_ = settled_ || rotation.failed_rounds() > 0;
     // Each member may see it at another address, so one refusal does not decide.
@@ -89,7 +93,7 @@ env::Routine<> NodeRenewal::Run() {
     const bool due = pki::IsRenewalDue(renewed_, UnixSeconds(), lifetime_);
     if (!outcome.ok() && (due || outcome.code() != StatusCode::kUnavailable) &&
         warnings_.Allow(env_.executor.Now())) {
-      log::Warn("cannot renew its certificate", {{"error", outcome.message()}});
+      log::Warn("cannot renew its certificate", {{"error", errors.Text()}});
     }
     const env::Duration pause = env::seconds(refused && settled_ ? 60 : 1);
     co_await env::Sleep(env_.executor, pause);

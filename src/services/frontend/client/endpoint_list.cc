@@ -69,7 +69,7 @@ void EndpointList::OnAnswer(Result<std::string> answer) {
   rotation_.FailOver();
   const auto pause = rule_.retry.PauseAfter(rotation_.failures(), rotation_.size(),
                                             dialer_.env().executor.NowExact() - began_);
-  if (!pause) return std::exchange(done_, {})(Status(StatusCode::kUnavailable, errors_.Text()));
+  if (!pause) return std::exchange(done_, {})(errors_.Sum());
   timer_.After(*pause, [this] { Try(); });
 }
 

@@ -139,6 +139,7 @@ void GatewaySession::Tick() {
   const env::Duration tick = context_.options.silence / kTicksPerSilence;
   context_.After(tick, [this] { Tick(); });
   if (!started_ && context_.executor.Now() >= start_deadline_) {
+    if (IsRefusedByTls(errors_.Sum())) return Fail(errors_.Sum());
     const std::string problems = errors_.empty() ? address_.text + ": no answer" : errors_.Text();
     return Fail({StatusCode::kUnavailable,
                  "no member serves the file system (" + problems +

@@ -45,7 +45,7 @@ void GatewayFinder::Find(Done done) {
     members_.reset();
     if (answer.ok()) return done(ReadGateways(*answer, tls));
     const Status why = answer.status();
-    if (why.code() != StatusCode::kUnavailable) return done(why);
+    if (why.code() != StatusCode::kUnavailable || IsRefusedByTls(why)) return done(why);
     done(Status(why.code(),
                 why.message() + ". Name the client ports of running members with --endpoints"));
   };

@@ -326,6 +326,7 @@ void Channel::Tick() {
   if (waited_ >= options_.timeout) {
     Disconnect();
     const auto millis = std::chrono::ceil<env::milliseconds>(options_.timeout).count();
+    if (errors_.refused()) return owner_.OnFailure(errors_.Sum());
     return owner_.OnFailure(
         {StatusCode::kUnavailable, "no member has answered within " + std::to_string(millis) +
                                        " ms" + (errors_.empty() ? "" : "; " + errors_.Text())});
