@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "src/base/retry.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/monitor.h"
 #include "src/env/posix/real_env.h"
@@ -50,6 +51,12 @@ std::vector<Inquiry::Answer> AskAll(env::posix::Loop& loop, std::list<AskedEndpo
   answers.reserve(endpoints.size());
   for (const AskedEndpoint& endpoint : endpoints)
     answers.push_back({endpoint.client.endpoint().text, endpoint.message});
+  // Without an answer, the errors are shown in this order.
+  if (std::ranges::none_of(endpoints, &AskedEndpoint::answered)) {
+    std::stable_partition(answers.begin(), answers.end(), [](const Inquiry::Answer& answer) {
+      return IsRefusal(answer.message.status());
+    });
+  }
   return answers;
 }
 

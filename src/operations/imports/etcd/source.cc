@@ -6,6 +6,7 @@
 #include "proto/etcd/rpc.pb.h"
 #include "src/base/log.h"
 #include "src/base/proto.h"
+#include "src/base/retry.h"
 #include "src/operations/imports/etcd/await.h"
 #include "src/operations/imports/etcd/final_state.h"
 #include "src/operations/imports/etcd/freeze.h"
@@ -36,27 +37,33 @@ Result<Source> Source::Find(env::posix::Loop& loop, client::Dialer& dialer) {
   const auto endpoints = source.ChooseMember();
   if (!endpoints.ok()) return endpoints.status();
   Status reached;
-  for (const membership::Url& endpoint : *endpoints) {
-    source.endpoint_ = endpoint;
+  EndpointErrors errors;
+  for (size_t i = 0; i < endpoints->size(); ++i) {
+    source.endpoint_ = (*endpoints)[i];
     const Result<std::string> answer = source.Call(kMemberListMethod);
     reached = answer.ok() ? source.CheckSender(*answer) : answer.status();
-    if (!reached.ok()) continue;
+    if (!reached.ok()) {
+      errors.Note(i, source.Explain(reached));
+      continue;
+    }
     if (Status s = source.CheckFit(); !s.ok()) return source.Explain(s);
     return source;
   }
   return Status(reached.code(), "etcd's member " + log::Hex(source.member_) +
                                     " is needed; start it, or add its address to --from (" +
-                                    source.Explain(reached).message() + ")");
+                                    errors.Text() + ")");
 }
 
 Result<std::vector<membership::Url>> Source::ChooseMember() {
   std::vector<membership::Url> endpoints = dialer_->options().endpoints;
   Result<std::string> answer = Malformed();
+  EndpointErrors errors;
   for (size_t i = 0; i < endpoints.size() && !answer.ok(); ++i) {
     endpoint_ = endpoints[i];
     answer = Call(kMemberListMethod);
+    if (!answer.ok()) errors.Note(i, Explain(answer.status()));
   }
-  if (!answer.ok()) return Explain(answer.status());
+  if (!answer.ok()) return Status(answer.status().code(), errors.Text());
   etcdserverpb::MemberListResponse list;
   if (!list.ParseFromString(*answer)) return Explain(Malformed());
   const etcdserverpb::Member* lowest = nullptr;
@@ -165,7 +172,7 @@ Status Source::CheckSender(std::string_view answer) const {
 }
 
 Status Source::Explain(const Status& why) const {
-  return {why.code(), endpoint_.text + ": " + why.message()};
+  return {why.code(), why.reason(), endpoint_.text + ": " + why.message()};
 }
 
 Result<std::string> Source::Call(const char* path) const {

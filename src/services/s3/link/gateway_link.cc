@@ -150,10 +150,11 @@ Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const Reques
   in_doubt_ = false;
   std::optional<env::Time> since;  // the first failure
   rotation_.ResetFailures();
+  EndpointErrors errors;
   for (bool told = false;;) {
     Result<ClientAnswer> answer = Attempt(request, body);
-    const Status outage = answer.status();
-    if (outage.code() != StatusCode::kUnavailable) return answer;
+    if (answer.status().code() != StatusCode::kUnavailable) return answer;
+    errors.Note(rotation_.index(), answer.status());
     if (!since) since = Now();
     if (endpoints_.size() > 1) http_.Close();
     rotation_.FailOver();
@@ -162,10 +163,10 @@ Result<ClientAnswer> LinkToS3::Repeat(const ClientRequest& request, const Reques
     if (Now() >= end) {
       // Or else each call that cleans up would wait as long again.
       if (options_.foreign) *options_.seen = Seen::kDown;
-      return outage;
+      return errors.Sum();
     }
     if (Now() - *since >= kFirstTimeout && !std::exchange(told, true))
-      options_.note(outage.message() + "; trying for " + options_.timeout_text);
+      options_.note(errors.Text() + "; trying for " + options_.timeout_text);
     const env::Time until = std::min(Now() + PauseAfterRound(), end);
     while (Now() < until && !options_.gives_up()) options_.run_turn(until - Now());
   }
@@ -206,7 +207,8 @@ Result<ClientAnswer> LinkToS3::Attempt(const ClientRequest& request, const Reque
     if (answer.ok() && (!passes || *options_.seen == Seen::kNothing)) *options_.seen = Seen::kUp;
     if (error.ok()) return answer;
     const std::string gateway = "the gateway " + route->url.server.text;
-    if (passes) return Status(error.code(), gateway + " does not serve: " + error.message());
+    if (passes)
+      return Status(error.code(), error.reason(), gateway + " does not serve: " + error.message());
     if (error.code() != StatusCode::kFailedPrecondition) return error;
     in_doubt_ = doubted;
     return Status(error.code(), error.reason(), gateway + " refuses: " + error.message());

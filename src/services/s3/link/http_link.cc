@@ -94,7 +94,7 @@ Status HttpLink::Explain(const Status& outcome) const {
   if (outcome.reason() == Reason::kUnknownCa && options_.foreign &&
       !dialer_->options().ca_file.empty())
     reason += "; if client.sh has set that to the cluster's own CA, unset it";
-  return {StatusCode::kUnavailable, reason};
+  return {StatusCode::kUnavailable, outcome.reason(), reason};
 }
 
 }  // namespace cairn::s3

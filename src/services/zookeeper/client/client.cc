@@ -60,11 +60,12 @@ void Client::OnConnected() {
 }
 
 void Client::OnClosed(const Status& why) {
-  Drop(why.ok() ? "the server has closed the connection" : why.message());
+  if (why.ok()) return Drop("the server has closed the connection");
+  IsRefusal(why) ? Reject(why.message()) : Drop(why.message());
 }
 
-void Client::Drop(const std::string& why) {
-  trouble_ = servers_.current().text + ": " + why;
+void Client::Drop(const std::string& why, StatusCode code) {
+  trouble_.Note(servers_.index(), {code, servers_.current().text + ": " + why});
   servers_.Advance();
   stream_.reset();
   output_.clear();
@@ -88,7 +89,7 @@ void Client::OnData(std::string_view bytes) {
   while (stream_ != nullptr && rest.size() >= sizeof(int32_t)) {
     const size_t size = static_cast<uint32_t>(JuteReader(rest).Int());
     if (size > (connected_ ? options_.max_reply_bytes : 1024)) {
-      return Drop("the answer is too long, or not in ZooKeeper's protocol");
+      return Reject("the answer is too long, or not in ZooKeeper's protocol");
     }
     if (rest.size() < sizeof(int32_t) + size) break;
     const JuteReader frame(rest.substr(sizeof(int32_t), size));
@@ -100,7 +101,7 @@ void Client::OnData(std::string_view bytes) {
 
 void Client::OnHandshake(JuteReader reader) {
   const ConnectResponse response = ReadConnectResponse(reader);
-  if (!reader.ok()) return Drop("the answer is not in ZooKeeper's protocol");
+  if (!reader.ok()) return Reject("the answer is not in ZooKeeper's protocol");
   if (response.timeout_ms <= 0) {
     session_ = 0;
     watches_ = {};
@@ -133,12 +134,13 @@ void Client::OnReply(JuteReader reader) {
   }
   if (header.xid < 0) {
     if (header.error == Error::kOk) return;
-    return Drop("the server has refused the session with error " +
-                std::to_string(static_cast<int32_t>(header.error)));
+    return Reject("the server has refused the session with error " +
+                  std::to_string(static_cast<int32_t>(header.error)));
   }
   if (!reader.ok() || pending_.empty() || pending_.front().xid != header.xid) {
     return Drop("a reply is malformed or out of order");
   }
+  trouble_ = {};
   Pending call = std::move(pending_.front());
   pending_.pop_front();
   last_zxid_ = std::max(last_zxid_, header.zxid);

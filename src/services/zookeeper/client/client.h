@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "src/base/retry.h"
 #include "src/base/rotation.h"
 #include "src/env/env.h"
 #include "src/env/timer.h"
@@ -67,8 +68,8 @@ class Client final : private env::StreamHandler {
   bool connected() const { return connected_; }
   int64_t session() const { return session_; }
   int64_t last_zxid() const { return last_zxid_; }
-  // Why the last connection ended, with the server's address.
-  const std::string& trouble() const { return trouble_; }
+  // Why the connections have ended since the last reply, with the servers' addresses.
+  std::string trouble() const { return trouble_.Text(); }
 
  private:
   struct Pending {
@@ -83,7 +84,9 @@ class Client final : private env::StreamHandler {
   void OnClosed(const Status& why) override;
 
   void Dial();
-  void Drop(const std::string& why);
+  void Drop(const std::string& why, StatusCode code = StatusCode::kUnavailable);
+  // For a server that is there, but will not do.
+  void Reject(const std::string& why) { Drop(why, StatusCode::kFailedPrecondition); }
   void FailPending(Error error);
   void OnHandshake(JuteReader reader);
   void OnReply(JuteReader reader);
@@ -109,7 +112,7 @@ class Client final : private env::StreamHandler {
   bool connected_ = false;  // the server has taken the session
   std::string input_, output_;
   env::Time heard_, sent_;
-  std::string trouble_;
+  EndpointErrors trouble_;
   env::Timer timer_{env_.executor};
   env::TurnTask flush_;
 };
