@@ -30,7 +30,9 @@ inline bool IsRefusedByTls(const Status& error) {
 }
 
 // The other side is there, and says no.
-inline bool IsRefusal(const Status& error) { return !IsOutage(error) || IsRefusedByTls(error); }
+inline bool IsRefusedByServer(const Status& error) {
+  return !IsOutage(error) || IsRefusedByTls(error);
+}
 
 // A round tries each endpoint once, without pauses.
 struct RetryRule {
@@ -61,12 +63,13 @@ class EndpointErrors {
  public:
   void Note(size_t endpoint, Status error) {
     Status& kept = errors_[endpoint];
-    if (kept.ok() || !IsRefusal(kept) || IsRefusal(error)) kept = std::move(error);
+    if (kept.ok() || !IsRefusedByServer(kept) || IsRefusedByServer(error)) kept = std::move(error);
   }
   bool empty() const { return errors_.empty(); }
   // If so, advice about members that are down would mislead.
   bool refused() const {
-    return std::ranges::any_of(errors_, [](const auto& each) { return IsRefusal(each.second); });
+    return std::ranges::any_of(errors_,
+                               [](const auto& each) { return IsRefusedByServer(each.second); });
   }
 
   // The different messages, with semicolons.
@@ -75,7 +78,8 @@ class EndpointErrors {
     std::string text;
     for (const bool refusals : {true, false}) {
       for (const auto& [endpoint, error] : errors_) {
-        if (IsRefusal(error) != refusals || std::ranges::count(said, error.message()) > 0) continue;
+        if (IsRefusedByServer(error) != refusals || std::ranges::count(said, error.message()) > 0)
+          continue;
         text += (said.empty() ? "" : "; ") + error.message();
         said.push_back(error.message());
       }

@@ -54,7 +54,7 @@ std::vector<Inquiry::Answer> AskAll(env::posix::Loop& loop, std::list<AskedEndpo
   // Without an answer, the errors are shown in this order.
   if (std::ranges::none_of(endpoints, &AskedEndpoint::answered)) {
     std::stable_partition(answers.begin(), answers.end(), [](const Inquiry::Answer& answer) {
-      return IsRefusal(answer.message.status());
+      return IsRefusedByServer(answer.message.status());
     });
   }
   return answers;

@@ -47,8 +47,8 @@ Channel::~Channel() {
 
 void Channel::OnClosed(const Status& why) {
   if (std::exchange(ended_, true)) return;
-  handler_.OnEnd(
-      {StatusCode::kUnavailable, why.ok() ? "the peer has closed the connection" : why.message()});
+  handler_.OnEnd({StatusCode::kUnavailable, why.reason(),
+                  why.ok() ? "the peer has closed the connection" : why.message()});
 }
 
 // ---- Input ----

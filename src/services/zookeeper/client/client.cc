@@ -61,7 +61,7 @@ void Client::OnConnected() {
 
 void Client::OnClosed(const Status& why) {
   if (why.ok()) return Drop("the server has closed the connection");
-  IsRefusal(why) ? Reject(why.message()) : Drop(why.message());
+  IsRefusedByServer(why) ? Reject(why.message()) : Drop(why.message());
 }
 
 void Client::Drop(const std::string& why, StatusCode code) {
