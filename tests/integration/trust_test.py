@@ -311,6 +311,7 @@ class Trust(unittest.TestCase):
         m2, m3 = self.joined("m2", self.tokens[0]), self.joined("m3", self.tokens[1])
         node = self.joined("node", m1.invite("data-node", f"--address=10.9.0.{Machine.count + 1}"), "data-node")
         of_m2, of_m3 = m2.invite(), m3.invite()
+        m1.must("cairn", "settings", "set", "ca-auto-replace=false")
 
         def wait_for_stores() -> None:
             """A store that still moves from two members to three can lose none."""

@@ -6,6 +6,7 @@
 #include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/membership/removed.h"
+#include "src/cluster/trust/logins.h"
 
 namespace cairn::trust {
 namespace {
@@ -57,6 +58,7 @@ class Rules {
       record_.replacement.reset();
       record_.published.clear();
       record_.leaving.clear();
+      record_.replacement_due = false;
     }
     EndWithUsers(record_, facts_.users);
     RetireMembers();
@@ -71,6 +73,8 @@ class Rules {
     std::erase_if(record_.certificates, [this](const auto& entry) {
       return entry.second.until + kKeptAfterExpirySeconds <= command_.reached;
     });
+    std::erase_if(record_.logins,
+                  [this](const std::string& key) { return !record_.certificates.contains(key); });
   }
 
   Status operator()(const Tidy&) { return OkStatus(); }
@@ -207,29 +211,9 @@ class Rules {
 
   Status operator()(const Begin& begin) {
     if (Status s = MayAdminister(); !s.ok()) return s;
-    if (begin.generation != record_.generation || record_.phase() != Phase::kSettled)
-      return OkStatus();
-    // After a restore, the record may still have members of the earlier cluster.
-    std::vector<Member*> current;
-    for (Member& member : record_.members) {
-      if (facts_.cluster.Find(member.id)) current.push_back(&member);
-    }
-    const auto& sealed = begin.replacement.sealed;
-    const auto is_sealed_for = [&](const Member* member) { return sealed.contains(member->id); };
-    if (sealed.size() != current.size() || !std::ranges::all_of(current, is_sealed_for))
-      return {StatusCode::kUnavailable, "the members have just changed; try again"};
-    // Whoever has the old keys may have made some.
-    record_.invitations.clear();
-    ++record_.generation;
-    Replacement& replacement = record_.replacement.emplace(begin.replacement);
-    replacement.phase = Phase::kTrustBoth;
-    replacement.began = replacement.since = record_.edition + 1;
-    for (Member* member : current) {
-      member->authorities.insert(replacement.authority);
-      replacement.kept.insert(member->keys.peer);
-    }
-    CutOffExempted(replacement);
-    return OkStatus();
+    if (!MayBegin(begin)) return OkStatus();
+    record_.unasked = 0;
+    return Start(begin.replacement);
   }
 
   Status operator()(const Exempt& exempt) {
@@ -242,7 +226,8 @@ class Rules {
   }
 
   Status operator()(const Advance&) {
-    if (record_.phase() == Phase::kSettled || !Awaited(record_, facts_.cluster).empty())
+    if (record_.phase() == Phase::kSettled || !Awaited(record_, facts_.cluster).empty() ||
+        SecondsToWait(record_, command_.reached) > 0)
       return OkStatus();
     Replacement& replacement = *record_.replacement;
     if (replacement.phase == Phase::kDropOld) {
@@ -251,6 +236,7 @@ class Rules {
       replacement.phase =
           replacement.phase == Phase::kTrustBoth ? Phase::kSignWithNew : Phase::kDropOld;
       replacement.since = record_.edition + 1;
+      if (!record_.logins.empty()) record_.wait_began = command_.reached;
     }
     return OkStatus();
   }
@@ -284,7 +270,10 @@ class Rules {
           record_.certificates.emplace(key, lost);
       } else if (known->second.user == lost.user) {
         known->second.until = std::max(known->second.until, lost.until);
+      } else {
+        continue;
       }
+      if (recall.logins.contains(key)) record_.logins.insert(key);
     }
     for (const auto& [key, lost] : recall.hand_made) {
       if (!IsTaken(key) && record_.hand_made.size() < kMostCertificates)
@@ -315,7 +304,80 @@ class Rules {
     return OkStatus();
   }
 
+  Status operator()(const CertifyLogin& login) {
+    if (Status s = (*this)(login.certify); !s.ok()) return s;
+    record_.logins.insert(login.certify.key);
+    return OkStatus();
+  }
+
+  Status operator()(const ExtendLogin& extend) {
+    if (!record_.logins.contains(extend.key) || record_.certificates.at(extend.key).revoked)
+      return Refusal("this login was revoked, or its user was removed");
+    Certificate& known = record_.certificates.at(extend.key);
+    known.until = std::max(known.until, extend.until);
+    if (!extend.shown.empty()) known.authority = extend.shown;
+    return OkStatus();
+  }
+
+  Status operator()(const WaitForLogins& wait) {
+    if (Status s = MayAdminister(); !s.ok()) return s;
+    record_.wait_seconds = wait.seconds;
+    return OkStatus();
+  }
+
+  Status operator()(const BeginUnasked& unasked) {
+    if (!MayBegin(unasked.begin) ||
+        !HarmOfUnasked(record_, facts_.cluster, command_.reached).empty())
+      return OkStatus();
+    ++record_.unasked;
+    record_.wait_seconds = kUsualWaitSeconds;
+    Replacement replacement = unasked.begin.replacement;
+    replacement.without = RemovedMachines(record_);
+    return Start(replacement);
+  }
+
+  Status operator()(const NoteStandbys& note) {
+    record_.standbys = note.standbys;
+    return OkStatus();
+  }
+
+  Status operator()(const RevokeAsFollowed& revoke) {
+    for (auto& [key, certificate] : record_.certificates) {
+      if (revoke.keys.contains(key)) certificate.revoked = true;
+    }
+    return OkStatus();
+  }
+
  private:
+  bool MayBegin(const Begin& begin) const {
+    return begin.generation == record_.generation && record_.phase() == Phase::kSettled;
+  }
+
+  Status Start(const Replacement& made) {
+    // After a restore, the record may still have members of the earlier cluster.
+    std::vector<Member*> current;
+    for (Member& member : record_.members) {
+      if (facts_.cluster.Find(member.id)) current.push_back(&member);
+    }
+    const auto& sealed = made.sealed;
+    const auto is_sealed_for = [&](const Member* member) { return sealed.contains(member->id); };
+    if (sealed.size() != current.size() || !std::ranges::all_of(current, is_sealed_for))
+      return {StatusCode::kUnavailable, "the members have just changed; try again"};
+    // Whoever has the old keys may have made some.
+    record_.invitations.clear();
+    record_.replacement_due = false;
+    ++record_.generation;
+    Replacement& replacement = record_.replacement.emplace(made);
+    replacement.phase = Phase::kTrustBoth;
+    replacement.began = replacement.since = record_.edition + 1;
+    for (Member* member : current) {
+      member->authorities.insert(replacement.authority);
+      replacement.kept.insert(member->keys.peer);
+    }
+    CutOffExempted(replacement);
+    return OkStatus();
+  }
+
   Status MayAdminister() const { return facts_.users.MayAdminister(command_.caller); }
   Status MayActFor(const std::string& user) const {
     return user == command_.caller.name ? facts_.users.CheckCaller(command_.caller)
@@ -370,6 +432,9 @@ class Rules {
       const bool gone =
           facts_.cluster.Removed(member.id) || (all_known && !facts_.cluster.Find(member.id));
       if (gone) record_.former.push_back(member);
+      // That list is empty at format 6, and lacks the members from before a restore.
+      if (gone && std::ranges::count(record_.published, member.id) > 0)
+        record_.replacement_due = true;
       return gone;
     });
     for (const Member& member : record_.members) {
@@ -404,7 +469,8 @@ class Rules {
       replacement.sealed.erase(member.id);
     }
     std::erase_if(record_.certificates, [&](const auto& entry) {
-      return entry.second.authority != replacement.authority;
+      return entry.second.authority != replacement.authority &&
+             !record_.logins.contains(entry.first);
     });
     std::erase_if(record_.ended_nodes,
                   [&](const auto& entry) { return entry.second < replacement.began; });

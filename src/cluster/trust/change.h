@@ -119,8 +119,12 @@ void Fields(auto& io, Is<NoteHandMade> auto& v) { io(v.key, v.made); }
 struct Recall {
   std::map<std::string, Certificate> certificates;
   std::map<std::string, HandMade> hand_made;
+  Names logins = {};
 };
-void Fields(auto& io, Is<Recall> auto& v) { io(v.certificates, v.hand_made); }
+void Fields(auto& io, Is<Recall> auto& v) {
+  io(v.certificates, v.hand_made);
+  io.Tail(!v.logins.empty(), AsList(v.logins));
+}
 
 // `cairn leave` announces itself as root before the member is removed, and tells its secret once it has
 // erased the keys. So whoever finds a machine that was removed otherwise cannot claim that.
@@ -146,11 +150,52 @@ void Fields(auto& io, Is<RenewLogins> auto& v) {
   io.Check(v.secret.size() == 2 * auth::kSecretBytes);
 }
 
+// Like Certify, and the certificate becomes a login.
+struct CertifyLogin {
+  Certify certify;
+};
+void Fields(auto& io, Is<CertifyLogin> auto& v) { io(v.certify); }
+// Its client has proved that it has the key. It is refused for a login that was revoked.
+struct ExtendLogin {
+  std::string key;
+  int64_t until = 0;
+  std::string shown = {};  // the CA of the client's certificate; empty: as before
+};
+void Fields(auto& io, Is<ExtendLogin> auto& v) {
+  io(v.key, v.until, v.shown);
+  io.Check(IsTime(v.until));
+}
+
+// For the replacement that is under way, or else the next. It needs the role root.
+struct WaitForLogins {
+  int64_t seconds = 0;
+};
+void Fields(auto& io, Is<WaitForLogins> auto& v) {
+  io(v.seconds);
+  io.Check(IsTime(v.seconds));
+}
+// It needs no role, and does nothing if HarmOfUnasked finds any.
+struct BeginUnasked {
+  Begin begin;
+};
+void Fields(auto& io, Is<BeginUnasked> auto& v) { io(v.begin); }
+
+// These two have what another site has told through the repository.
+struct NoteStandbys {
+  std::vector<Standby> standbys;
+};
+void Fields(auto& io, Is<NoteStandbys> auto& v) { io(v.standbys); }
+struct RevokeAsFollowed {
+  Names keys;
+};
+void Fields(auto& io, Is<RevokeAsFollowed> auto& v) { io(AsList(v.keys)); }
+
 // The order is part of the format.
 using Change =
     std::variant<Tidy, Invite, EndInvitation, Claim, AdmitMember, AdmitNode, Publish, NoteNode,
                  EndNode, Certify, Revoke, Begin, Exempt, Advance, AdmitOnlyRecorded, NoteHandMade,
-                 Recall, AnnounceLeave, NoteErased, RenewLogins>;
+                 Recall, AnnounceLeave, NoteErased, RenewLogins, CertifyLogin, ExtendLogin,
+                 WaitForLogins, BeginUnasked, NoteStandbys, RevokeAsFollowed>;
 
 // Whether all members must know kRecordedKeys before one proposes this.
 inline bool NeedsRecordedKeys(const Change& change) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "src/cluster/apply/trust_applier.h"
+#include "src/cluster/trust/logins.h"
 #include "src/cluster/trust/promotion.h"
 #include "src/store/mvcc/store_harness.h"
 
@@ -72,9 +73,9 @@ class TrustTest : public ::testing::Test {
     others_->change = std::move(change);
     EXPECT_TRUE(Run(command::Kind::kUserAdd, "").ok());
   }
-  void Add(NodeId id) {
+  void Add(NodeId id, const std::string& name = "") {
     Entry([&](mvcc::WriteTxn& txn) {
-      cluster_.Save(txn, {id, "", {"https://host"}, {}});
+      cluster_.Save(txn, {id, name, {"https://host"}, {}});
       return OkStatus();
     });
   }
@@ -105,11 +106,15 @@ class TrustTest : public ::testing::Test {
                    const std::string& authority = "ca1") {
     return Do(Certify{key, {user, authority, kNow}}, caller);
   }
-  Status Begins(const std::string& user = "root") {
+  Status LogsIn(const std::string& user, const std::string& key) {
+    return Do(CertifyLogin{{key, {user, "ca1", kNow}}}, user);
+  }
+  Begin Beginning() {
     Begin begin{0, {{}, {}, "ca2", ""}};
     for (const Member& member : record().members) begin.replacement.sealed[member.id] = "sealed";
-    return Do(begin, user);
+    return begin;
   }
+  Status Begins(const std::string& user = "root") { return Do(Beginning(), user); }
   void Confirm(NodeId id, const std::string& name) {
     EXPECT_TRUE(Do(Publish{Holder(id, name, record().replacement->since)}).ok());
     EXPECT_TRUE(Do(Advance()).ok());
@@ -351,6 +356,91 @@ TEST_F(TrustTest, APromotedStandbyAdmitsTheClientsOfItsSiteUnderASharedCa) {
   EXPECT_EQ(ClientsOf(promoted), clients);
   EXPECT_EQ(PeersOf(promoted), PeersOf(record()));
   EXPECT_GT(promoted.edition, record().edition);
+}
+
+TEST_F(TrustTest, OnlyLoginsRenewAndOnlyUntilTheyAreRevoked) {
+  ASSERT_TRUE(LogsIn("anna", "laptop").ok() && LogsIn("ben", "server").ok());
+  ASSERT_TRUE(Certifies("anna", "created", "anna").ok());
+  EXPECT_FALSE(Do(ExtendLogin{"created", kNow + 9}).ok() || Do(ExtendLogin{"none", kNow}).ok());
+  ASSERT_TRUE(Do(ExtendLogin{"laptop", kNow + 9}).ok() && Do(ExtendLogin{"laptop", kNow}).ok());
+  EXPECT_EQ(record().certificates.at("laptop").until, kNow + 9);
+  ASSERT_TRUE(Do(Revoke{"laptop"}, "anna").ok());
+  Entry([&](mvcc::WriteTxn& txn) { return users_.DeleteUser(txn, "ben"); });
+  for (const char* key : {"laptop", "server"}) EXPECT_FALSE(Do(ExtendLogin{key, kNow + 99}).ok());
+  EXPECT_FALSE(LogsIn("anna", "laptop").ok());
+  reached_ = kNow + 9 + 86'400;
+  EXPECT_TRUE(Do(Tidy()).ok() && record().logins.empty());
+}
+
+TEST_F(TrustTest, AReplacementWaitsAWhileForLoginsAndKeepsTheLateOnes) {
+  reached_ = kNow - 100;
+  ASSERT_TRUE(LogsIn("anna", "runs").ok() && LogsIn("ben", "off").ok());
+  ASSERT_TRUE(LogsIn("boss", "stolen").ok() && Do(Revoke{"stolen"}, "boss").ok());
+  EXPECT_FALSE(Do(WaitForLogins{0}, "anna").ok());
+  ASSERT_TRUE(Do(WaitForLogins{60}, "root").ok() && Begins().ok());
+  const auto confirm = [this] {
+    Confirm(kA, "a");
+    Confirm(kB, "b");
+    return record().phase();
+  };
+  confirm();
+  ASSERT_TRUE(Do(ExtendLogin{"runs", 0, "ca2"}).ok());
+  reached_ += 59;
+  EXPECT_EQ(confirm(), Phase::kSignWithNew);
+  EXPECT_EQ(LateUsers(record(), reached_), Names{"ben"});
+  EXPECT_EQ(SecondsToWait(record(), reached_), 1);
+  reached_ += 1;
+  ASSERT_TRUE(Do(Advance()).ok());
+  EXPECT_EQ(confirm(), Phase::kSettled);
+  EXPECT_TRUE(Do(ExtendLogin{"off", kNow + 1}).ok());
+  EXPECT_TRUE(bulletin().revoked.contains("stolen"));
+}
+
+TEST_F(TrustTest, ARemovalBeginsAReplacementOnlyIfThatLocksNobodyOut) {
+  const auto begins = [this] {
+    return Do(BeginUnasked{Beginning()}).ok() && record().phase() != Phase::kSettled;
+  };
+  ASSERT_TRUE(Do(AdmitOnlyRecorded()).ok() && LogsIn("anna", "laptop").ok());
+  for (const auto& [id, name] : {std::pair(kA, "a"), std::pair(kB, "b")}) {
+    Add(id, name);
+    ASSERT_TRUE(Do(Publish{Holder(id, name)}).ok());
+  }
+  EXPECT_FALSE(begins());
+  ASSERT_TRUE(Do(NoteNode{{"node:1", "b", "its worker", "host"}}).ok());
+  ASSERT_TRUE(Certifies("ben", "created", "ben").ok());
+  Remove(kB);
+  EXPECT_FALSE(begins());
+  ASSERT_TRUE(Do(Revoke{"created"}, "ben").ok() && Invites("boss", "h").ok());
+  EXPECT_FALSE(begins());
+  ASSERT_TRUE(Do(EndInvitation{"h"}, "boss").ok());
+  ASSERT_TRUE(Do(NoteNode{{"node:2", "n", "key", "host"}}).ok());
+  EXPECT_FALSE(begins());
+  ASSERT_TRUE(Do(NoteNode{{"node:2", "n", "key", "host", record().edition}}).ok());
+  Record often = record();
+  often.unasked = kLongestChain;
+  EXPECT_NE(HarmOfUnasked(often, cluster_, 0), "");
+  Record leaves = record();
+  leaves.leaving[kB] = "hash";
+  EXPECT_NE(HarmOfUnasked(leaves, cluster_, 0), "");
+  ASSERT_TRUE(begins());
+  EXPECT_EQ(Awaited(record(), cluster_), (Names{"a", "n"}));
+}
+
+TEST_F(TrustTest, LoginsAndTheirRevocationsReachAnotherSite) {
+  ASSERT_TRUE(Do(AdmitOnlyRecorded()).ok() && LogsIn("anna", "from here").ok());
+  Record site = record();
+  site.certificates["from here"].revoked = true;
+  site.certificates["login"] = site.certificates["created"] = {"ben", "other ca", kNow};
+  site.logins.insert("login");
+  Holders clients = ClientsOf(record());
+  clients.erase({"from here", "anna"});
+  const Names revoked = RevokedThere(record(), site);
+  const Record promoted = WithClientsOf(record(), site);
+  ASSERT_TRUE(Do(RevokeAsFollowed{revoked}).ok());
+  EXPECT_EQ(ClientsOf(record()), clients);
+  clients.emplace("login", "ben");
+  EXPECT_EQ(ClientsOf(promoted), clients);
+  EXPECT_TRUE(promoted.logins.contains("login"));
 }
 
 TEST_F(TrustTest, OnlyAMemberThatHasAnnouncedItsLeaveCanSayThatItsKeysAreErased) {

@@ -7,8 +7,8 @@
 
 namespace cairn::trust {
 
-// Adds the certificates of that site's clients, so that they go on working if the standby trusts their
-// CA. What the standby has revoked stays revoked.
+// Adds that site's logins, whose clients then get certificates here. Its other certificates go on working
+// only if the standby trusts their CA. What either site has revoked stays revoked.
 inline Record WithClientsOf(Record own, const Record& followed) {
   // Then a signature is enough, and a member of format 6 may be switching too.
   if (!own.only_recorded) return own;
@@ -17,10 +17,15 @@ inline Record WithClientsOf(Record own, const Record& followed) {
         own.members, [&](const Member& member) { return member.authorities.contains(authority); });
   };
   for (const auto& [key, certificate] : followed.certificates) {
-    if (certificate.revoked || !is_trusted(certificate.authority) || own.hand_made.contains(key))
+    const bool is_login = followed.logins.contains(key);
+    if (own.hand_made.contains(key) ||
+        !(is_login || is_trusted(certificate.authority) || own.certificates.contains(key)))
       continue;
     Certificate& known = own.certificates.try_emplace(key, certificate).first->second;
-    if (known.user == certificate.user) known.until = std::max(known.until, certificate.until);
+    known.revoked = known.revoked || certificate.revoked;
+    if (known.user != certificate.user) continue;
+    known.until = std::max(known.until, certificate.until);
+    if (is_login) own.logins.insert(key);
   }
   const bool shares_ca = std::ranges::any_of(followed.members, [&](const Member& member) {
     return std::ranges::any_of(member.authorities, is_trusted);
@@ -29,8 +34,20 @@ inline Record WithClientsOf(Record own, const Record& followed) {
     if (shares_ca && !made.of_peer_ca && !own.certificates.contains(key))
       own.hand_made.emplace(key, made);
   }
+  own.standbys.clear();  // of its own earlier time as the serving site
   ++own.edition;
   return own;
+}
+
+// The certificates that a standby still admits, although the followed site has revoked them.
+inline Names RevokedThere(const Record& own, const Record& followed) {
+  Names keys;
+  for (const auto& [key, certificate] : own.certificates) {
+    const auto there = followed.certificates.find(key);
+    if (!certificate.revoked && there != followed.certificates.end() && there->second.revoked)
+      keys.insert(key);
+  }
+  return keys;
 }
 
 }  // namespace cairn::trust

@@ -9,6 +9,7 @@
 // - Only the members that were recorded when a replacement began can read the new CAs' keys. No
 //   invitation exists during a replacement, so nobody gets them later.
 // - A phase ends only after each machine has confirmed it, unless the operator has exempted that machine.
+// - A login keeps its key through all renewals, so its revocation ends them all.
 // - `edition` rises with each change of BulletinOf, and never falls. With `only_recorded`, it also rises
 //   with each change of the keys that the record has.
 //
@@ -31,6 +32,9 @@ namespace cairn::trust {
 
 inline constexpr std::string_view kRecordName = "trust";
 inline constexpr uint8_t kRecordFormat = 1;
+
+// A client with an old ca.pem keeps working through this many replacements.
+inline constexpr size_t kLongestChain = 4;
 
 using Names = std::set<std::string>;
 // A field of that type is written as a list.
@@ -102,7 +106,7 @@ void Fields(auto& io, Is<Node> auto& v) { io(v.identity, v.name, v.key, v.addres
 // Of a user. A revoked one stays until it has expired.
 struct Certificate {
   std::string user;
-  std::string authority;  // the key that has signed it
+  std::string authority;  // the key that has signed it; for a login, what its client last showed
   int64_t until = 0;
   bool revoked = false;
 };
@@ -152,6 +156,18 @@ void Fields(auto& io, Is<Replacement> auto& v) {
   io.Check(v.phase <= Phase::kDropOld);
 }
 
+// Another site that follows this one. Clients of logins learn it in advance.
+struct Standby {
+  std::string authorities;  // its ca.pem
+  std::vector<std::string> endpoints;
+  int64_t until = 0;  // it is forgotten then, unless it has shown up again
+  friend bool operator==(const Standby&, const Standby&) = default;
+};
+void Fields(auto& io, Is<Standby> auto& v) {
+  io(v.authorities, v.endpoints, v.until);
+  io.Check(IsTime(v.until));
+}
+
 struct Record {
   ClusterId cluster;  // of the last change; a restore or a recovery gives the cluster another id
   uint64_t edition = 0;
@@ -171,7 +187,18 @@ struct Record {
   std::map<std::string, HandMade> hand_made;  // by key
   std::map<NodeId, std::string> leaving;      // the hashes of their secrets; see AnnounceLeave
   uint64_t logins_renewed = 0;                // the size of `former` at the last RenewLogins
+  // The keys of the certificates from `cairn login`. Their clients renew them, also after a
+  // replacement, so these outlast their CA.
+  Names logins;
+  int64_t wait_seconds = 0, wait_began = 0;  // kSignWithNew waits so long for those clients
+  bool replacement_due = false;              // a member was removed since the last one began
+  uint64_t unasked = 0;                      // the last so many replacements began by themselves
+  std::vector<Standby> standbys;
 
+  bool has_renewals() const {
+    return !logins.empty() || wait_seconds > 0 || wait_began > 0 || replacement_due ||
+           unasked > 0 || !standbys.empty();
+  }
   Phase phase() const { return replacement ? replacement->phase : Phase::kSettled; }
   // Null if there is none.
   const Member* Find(NodeId id) const;
@@ -181,8 +208,11 @@ struct Record {
 void Fields(auto& io, Is<Record> auto& v) {
   io(codec::Always(kRecordFormat), v.cluster, v.edition, v.invitations, v.members, v.former,
      v.nodes, v.ended_nodes, v.certificates, v.generation, v.replacement);
-  io.Tail(v.only_recorded || !v.hand_made.empty() || !v.leaving.empty() || v.logins_renewed > 0,
+  io.Tail(v.only_recorded || !v.hand_made.empty() || !v.leaving.empty() || v.logins_renewed > 0 ||
+              v.has_renewals(),
           v.only_recorded, v.published, v.hand_made, v.leaving, v.logins_renewed);
+  io.Tail(v.has_renewals(), AsList(v.logins), v.wait_seconds, v.wait_began, v.replacement_due,
+          v.unasked, v.standbys);
 }
 
 // `stored` is the store's record, if it has one.

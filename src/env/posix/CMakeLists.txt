@@ -2,7 +2,7 @@ cairn_library(env_posix
   SOURCES address.cc connect_race.cc error.cc file.cc limits.cc listener.cc loop.cc network.cc
     pipe.cc real_loops.cc signals.cc socket.cc stream.cc supervisor.cc terminal.cc timers.cc worker.cc
   DEPS cairn_env Threads::Threads)
-cairn_library(env_guest SOURCES guest_env.cc DEPS cairn_env_posix)
+cairn_library(env_guest SOURCES guest_env.cc rewrite.cc DEPS cairn_env_posix)
 cairn_position_independent(cairn_env_guest)
 cairn_test(env_posix_test
   SOURCES addresses_test.cc child_test.cc file_test.cc limits_test.cc loop_test.cc loops_test.cc network_test.cc

@@ -1,8 +1,10 @@
 #include "src/operations/trust/authority_calls.h"
 
 #include "proto/cairn/ledger.pb.h"
+#include "src/base/log.h"
 #include "src/base/quoted.h"
 #include "src/cluster/monitor/words.h"
+#include "src/cluster/trust/logins.h"
 #include "src/objects/node/store_kind.h"
 #include "src/operations/disks/calls.h"
 #include "src/operations/trust/recorded_keys.h"
@@ -50,11 +52,9 @@ Status CheckExempted(const Machines& machines, const trust::Names& without, bool
               "set up by hand, see docs/operating/certificates.md#machines-that-are-off"};
 }
 
-env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::Record& record,
-                                                     const trust::Names& without,
-                                                     const auth::Caller& caller) {
+env::Routine<Result<trust::Begin>> MakeBeginning(Parts& parts, const trust::Record& record) {
   const FolderState state = co_await parts.InFolder(&Folder::State);
-  if (record.replacement && state.edition < record.replacement->since)
+  if (!parts.HasState() || (record.replacement && state.edition < record.replacement->since))
     co_return Status(StatusCode::kUnavailable, "this member does not have the latest CAs yet");
   std::map<NodeId, std::string> recipients;
   for (const trust::Member& member : record.members) {
@@ -64,8 +64,16 @@ env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::
   const auto made = co_await parts.InFolder(&Folder::MakeSuccessors, recipients, label);
   if (!made.ok()) co_return made.status();
   trust::Begin begin{record.generation, *made};
-  begin.replacement.without = without;
-  co_return co_await parts.Submit(begin, caller);
+  co_return begin;
+}
+
+env::Routine<Result<trust::Record>> BeginReplacement(Parts& parts, const trust::Record& record,
+                                                     const trust::Names& without,
+                                                     const auth::Caller& caller) {
+  Result<trust::Begin> begin = co_await MakeBeginning(parts, record);
+  if (!begin.ok()) co_return begin.status();
+  begin->replacement.without = without;
+  co_return co_await parts.Submit(*begin, caller);
 }
 
 // The record lists the nodes in the order in which they came.
@@ -96,9 +104,13 @@ Reply<TrustStatus> TellTrustStatus(Parts& parts, const frontend::OpenCall& /*cal
   for (const auto& [name, user] : parts.users().users()) {
     if (user.HasRole(auth::kRoot)) status.administrators.insert(name);
   }
-  for (const auto& [key, each] : record->certificates) {
-    if (!each.revoked && each.until > parts.Now()) status.certified.insert(each.user);
-  }
+  const int64_t now = parts.Now();
+  status.certified = trust::UsersOf(*record, /*logins=*/false, now);
+  status.renewing = trust::UsersOf(*record, /*logins=*/true, now);
+  status.late = trust::LateUsers(*record, now);
+  status.wait_seconds = trust::SecondsToWait(*record, now);
+  status.unasked = record->unasked;
+  status.hindrance = HindranceToUnasked(parts);
   co_return status;
 }
 
@@ -108,6 +120,11 @@ Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>
   if (!record.ok()) co_return record.status();
   const bool begins =
       record->phase() == trust::Phase::kSettled && record->generation == request.generation;
+  if ((begins || request.wait_seconds) && !record->logins.empty()) {
+    const trust::WaitForLogins wait{request.wait_seconds.value_or(trust::kUsualWaitSeconds)};
+    const Result<trust::Record> noted = co_await parts.Submit(wait, call.caller);
+    if (!noted.ok()) co_return noted.status();
+  }
   if (begins || !request.without.empty()) {
     const Result<Machines> machines = co_await ListMachines(parts, *record);
     if (!machines.ok()) co_return machines.status();
@@ -119,6 +136,30 @@ Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>
     if (!changed.ok()) co_return changed.status();
   }
   co_return co_await TellTrustStatus(parts, call);
+}
+
+std::string HindranceToUnasked(Parts& parts) {
+  if (!parts.replaces_unasked) return "the setting ca-auto-replace is off";
+  std::string harm = trust::HarmOfUnasked(parts.Stored(), parts.cluster(), parts.Now());
+  for (const transport::PeerStats& peer : parts.host.peer_stats()) {
+    const auto member = parts.cluster().Find(peer.peer);
+    if (harm.empty() && member && !peer.connected)
+      harm = "the member " + trust::NameOf(*member) + " does not answer";
+  }
+  return monitor::Printable(harm);
+}
+
+env::Routine<Status> ReplaceUnasked(Parts& parts) {
+  const trust::Record record = parts.Stored();
+  const Result<trust::Begin> begin = co_await MakeBeginning(parts, record);
+  if (!begin.ok()) co_return begin.status();
+  const trust::BeginUnasked unasked{*begin};
+  const Result<trust::Record> after = co_await parts.Submit(unasked);
+  if (after.ok() && after->generation != record.generation) {
+    log::Warn("a removed member has the keys of the CAs, so the cluster replaces them",
+              {{"what-to-do", "afterwards, renew your secret copy of the CAs"}});
+  }
+  co_return after.status();
 }
 
 Reply<Standing> TellStanding(Parts& parts, const Incoming<kStandingCall>& call) {

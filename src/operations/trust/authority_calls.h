@@ -11,4 +11,8 @@ Reply<TrustStatus> ReplaceAuthorities(Parts& parts, const Incoming<kReplaceCall>
 // It needs no leader, because the majority may lack just the member that asks.
 Reply<Standing> TellStanding(Parts& parts, const Incoming<kStandingCall>& call);
 
+// Why no replacement begins by itself now, as the end of a sentence. Empty: one may.
+std::string HindranceToUnasked(Parts& parts);
+env::Routine<Status> ReplaceUnasked(Parts& parts);
+
 }  // namespace cairn::pki

@@ -13,8 +13,6 @@ constexpr std::chrono::hours kAuthorityLifetime(24 * 365 * 30);
 constexpr int64_t kClockSlackSeconds = 86'400;
 // It follows member.pem, for clients that trust only an earlier CA.
 constexpr char kChainFile[] = "ca.chain.pem";
-// So clients keep working through this many replacements.
-constexpr size_t kLongestChain = 4;
 // An Admitted and the Newcomers. WriteAdmitted makes the lists that TLS reads of them.
 constexpr char kAdmittedFile[] = "admitted";
 constexpr char kNewcomersFile[] = "newcomers";
@@ -283,7 +281,7 @@ Result<trust::Replacement> Folder::MakeSuccessors(const std::map<NodeId, std::st
                           tls::KeyId(ca.certificate),
                           *crossed};
   std::vector<std::string> earlier = CertificatesIn(old->chain);
-  earlier.resize(std::min(earlier.size(), kLongestChain - 1));
+  earlier.resize(std::min(earlier.size(), trust::kLongestChain - 1));
   for (const std::string& link : earlier) made.chain += link;
   const std::string keys = codec::Encode(trust::Authorities{ca.key, peer_ca.key});
   for (const auto& [member, public_key] : recipients) {

@@ -4,6 +4,7 @@
 #include "src/cluster/monitor/words.h"
 #include "src/net/http/client/client.h"
 #include "src/net/tls/network.h"
+#include "src/operations/trust/authority_calls.h"
 
 namespace cairn::pki {
 namespace {
@@ -13,6 +14,8 @@ constexpr env::Duration kBetweenRounds = env::milliseconds(500);
 constexpr env::Duration kUntilInUse = env::milliseconds(2200);
 // Somebody may have changed keys or CAs by hand.
 constexpr env::Duration kBetweenInspections = env::seconds(30);
+// A script may add the removed member's successor right away.
+constexpr env::Duration kBeforeUnasked = env::seconds(5);
 constexpr env::Duration kBetweenQuestions = env::seconds(2);
 constexpr env::Duration kQuestionTimeout = env::seconds(3);
 
@@ -163,10 +166,23 @@ env::Routine<Status> Keeper::KeepRecord(background::Job& job) {
   const trust::Change advance = trust::Advance();
   if (kept.ok() && parts_.HasState() && parts_.Stored().phase() != trust::Phase::kSettled)
     kept = co_await SubmitIfNew(advance);
+  if (kept.ok() && IsTimeToReplace()) kept = co_await ReplaceUnasked(parts_);
   NoteProblems();
   NoteEndings();
   // A member that waits for the others has no fault, and other warnings tell of a lasting wait.
   co_return parts_.HasLeader() ? kept : OkStatus();
+}
+
+bool Keeper::IsTimeToReplace() {
+  const std::optional<env::Time> since = std::exchange(unhindered_since_, std::nullopt);
+  if (!parts_.HasState() || parts_.host.group().replica().leader() != parts_.host.self() ||
+      !parts_.Stored().replacement_due || parts_.Stored().phase() != trust::Phase::kSettled ||
+      !HindranceToUnasked(parts_).empty())
+    return false;
+  const env::Time now = parts_.env.executor.Now();
+  if (since && now >= *since + kBeforeUnasked) return true;
+  unhindered_since_ = since.value_or(now);
+  return false;
 }
 
 env::Routine<Status> Keeper::SubmitIfNew(const trust::Change& change) {
@@ -235,14 +251,18 @@ void Keeper::NoteProblems() {
   const trust::Names exposed = trust::Exposed(record, holdings_->authorities);
   if (exposed.empty()) return;
   const std::string names = monitor::Listed({exposed.begin(), exposed.end()});
-  problems_.push_back(
-      ProblemOf(kExposed,
-                (exposed.size() == 1 ? "The removed member " + names + " has"
-                                     : "The removed members " + names + " have") +
-                    " the keys of the CAs. With them, anybody could " +
-                    (record.only_recorded ? "pose as the cluster to its clients."
-                                          : "sign a certificate of root."),
-                "Replace the CAs. The cluster serves meanwhile:", "cairn ca replace"));
+  const std::string hindrance = HindranceToUnasked(parts_);
+  problems_.push_back(ProblemOf(kExposed,
+                                (exposed.size() == 1 ? "The removed member " + names + " has"
+                                                     : "The removed members " + names + " have") +
+                                    " the keys of the CAs. With them, anybody could " +
+                                    (record.only_recorded ? "pose as the cluster to its clients."
+                                                          : "sign a certificate of root."),
+                                hindrance.empty()
+                                    ? "The cluster is about to replace the CAs. To do it at once:"
+                                    : "The cluster does not replace the CAs by itself, because " +
+                                          hindrance + ". It serves while you do it:",
+                                "cairn ca replace"));
 }
 
 void Keeper::NoteEndings() {

@@ -3,8 +3,9 @@
 //
 //   - renews the member's certificates, if they are due or their settings have changed,
 //   - makes the files follow the record,
-//   - publishes the member's keys and confirms the phase of a replacement, and
-//   - ends a phase that waits for nobody.
+//   - publishes the member's keys and confirms the phase of a replacement,
+//   - ends a phase that waits for nobody, and
+//   - if it leads, begins a replacement after a removal.
 //
 // Peers refuse a member whose keys are revoked or whose CAs are gone, so Raft can tell it nothing. It
 // therefore asks each peer that it does not reach on that one's client port. Without a leader it asks
@@ -44,6 +45,7 @@ class Keeper {
   env::Routine<Status> KeepRecord(background::Job& job);
   env::Routine<Status> Publish();
   env::Routine<Status> SubmitIfNew(const trust::Change& change);
+  bool IsTimeToReplace();
   void NoteProblems();
   void NoteEndings();
 
@@ -61,6 +63,7 @@ class Keeper {
   Status behind_;                     // why they do not follow the cluster
   std::optional<Holdings> holdings_;  // nothing: they must be read again
   env::Time next_inspection_;
+  std::optional<env::Time> unhindered_since_;  // nothing has kept a replacement from beginning
   std::vector<cairnpb::Problem> problems_;
   Endings endings_;
   std::vector<monitor::Evidence> evidence_;  // of those

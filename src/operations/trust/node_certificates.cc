@@ -69,12 +69,8 @@ env::Routine<Result<NodeFiles>> NodeCertificates::Renew(const std::string& certi
 
 env::Routine<Result<NodeUpdate>> NodeCertificates::CheckIn(const SignedReport& request,
                                                            const std::string& peer) {
-  const auto report = codec::Parse<NodeReport>(request.report);
-  if (!report) co_return frontend::MalformedCall();
-  if (!tls::IsSignedBy(report->certificate, kCheckInCall.path + request.report,
-                       request.signature)) {
-    co_return Status(StatusCode::kPermissionDenied, "the caller lacks the certificate's key");
-  }
+  const Result<NodeReport> report = Verify(kCheckInCall, request);
+  if (!report.ok()) co_return report.status();
   Result<Node> node = co_await Recognize(report->certificate);
   if (!node.ok()) co_return node.status();
   // Before the files are read, which may then only be newer.

@@ -40,6 +40,11 @@ bool Parts::HasState() { return host.Find(kFirstGroup) != nullptr && host.group(
 
 int64_t Parts::Now() { return host.UseClock().NowMs() / 1000; }
 
+std::optional<apply::SiteRole> Parts::RoleOfSite() {
+  if (host.identity() == 0) return std::nullopt;
+  return apply::ReadSite(host.group().store(), host.identity()).role;
+}
+
 const trust::Record& Parts::Stored() {
   std::optional<std::string> bytes = host.group().store().System(trust::kRecordName);
   if (bytes != stored_bytes_) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "src/cluster/apply/site.h"
 #include "src/cluster/member/host_view.h"
 #include "src/cluster/trust/change.h"
 #include "src/env/routine.h"
@@ -30,8 +31,9 @@ class Parts {
 
   const env::Env env;
   member::HostView& host;
-  const std::string name;  // of this member
-  Issuing own;             // the first host is the member's address
+  const std::string name;        // of this member
+  Issuing own;                   // the first host is the member's address
+  bool replaces_unasked = true;  // --ca-auto-replace
 
   // Runs a method of the Folder on another thread, after those that were asked for earlier.
   template <class Method, class... Arguments>
@@ -59,6 +61,9 @@ class Parts {
   bool HasState();
   const membership::Cluster& cluster() { return host.group().cluster(); }
   const auth::Directory& users() { return host.group().directory(); }
+
+  // Nothing while this member is not sure of the cluster's identity.
+  std::optional<apply::SiteRole> RoleOfSite();
 
   bool HasLeader() { return HasState() && host.group().replica().leader() != kNobody; }
   // As this member has applied it. Valid until the next call.

@@ -143,8 +143,14 @@ struct ReplaceRequest {
   // repeated. If one is under way, the call only adds to the machines that it does not wait for.
   uint64_t generation = 0;
   trust::Names without = {};
+  // For the clients of logins. Nothing: the usual time, or what was said before.
+  std::optional<int64_t> wait_seconds = {};
 };
-void Fields(auto& io, Is<ReplaceRequest> auto& v) { io(v.generation, trust::AsList(v.without)); }
+void Fields(auto& io, Is<ReplaceRequest> auto& v) {
+  io(v.generation, trust::AsList(v.without));
+  io.Tail(v.wait_seconds.has_value(), v.wait_seconds);
+  io.Check(trust::IsTime(v.wait_seconds.value_or(0)));
+}
 
 struct TrustStatus {
   uint64_t generation = 0;  // rises when a replacement begins
@@ -154,13 +160,20 @@ struct TrustStatus {
   trust::Names exposed = {};                 // removed members that have the CAs' keys
   trust::Names members = {};                 // that have them rightly
   trust::Names administrators = {};          // users with the role root
-  trust::Names certified = {};               // users with a certificate
+  trust::Names certified = {};               // users with a certificate that nothing renews
   std::vector<trust::Node> superseded = {};  // awaited, and a newer node has the same name
+  trust::Names renewing = {};                // users with a login
+  trust::Names late = {};                    // those of them with a client that lacks the new CA
+  int64_t wait_seconds = 0;                  // the phase waits so much longer for these
+  uint64_t unasked = 0;                      // as in trust::Record
+  std::string hindrance = {};                // why no replacement begins by itself
 };
 void Fields(auto& io, Is<TrustStatus> auto& v) {
   io(v.generation, v.phase, v.authorities, trust::AsList(v.awaited), trust::AsList(v.exposed),
      trust::AsList(v.members), trust::AsList(v.administrators), trust::AsList(v.certified),
      v.superseded);
+  io.Tail(true, trust::AsList(v.renewing), trust::AsList(v.late), v.wait_seconds, v.unasked,
+          v.hindrance);
   io.Check(v.phase <= trust::Phase::kDropOld);
   io.SkipRest();
 }
@@ -239,6 +252,9 @@ inline constexpr frontend::Call<NodeId, Standing> kStandingCall{
 
 inline constexpr frontend::Call<UserRequest, UserFiles> kSignUserCall{
     "/cairnpb.Trust/SignUser", frontend::kOwnerOrRoot, DescribeSignUser, frontend::kByAllMembers};
+// The same for `cairn login`. From format 7 on, the certificate becomes a login.
+inline constexpr frontend::Call<UserRequest, UserFiles> kSignLoginCall{
+    "/cairnpb.Trust/SignLogin", frontend::kOwnerOrRoot, DescribeSignUser, frontend::kByAllMembers};
 inline constexpr frontend::Call<frontend::Empty, std::vector<UserCertificate>> kCertificatesCall{
     "/cairnpb.Trust/Certificates", frontend::kOwnerOrRoot, frontend::OnlyReads,
     frontend::kByAllMembers};

@@ -130,7 +130,7 @@ env::Routine<Status> RecordedKeys::RecallCertificates(background::Job& /*job*/) 
   }
   const trust::Record& record = parts_.Stored();
   const std::string bytes =
-      codec::Encode(identity, trust::Recall{record.certificates, record.hand_made});
+      codec::Encode(identity, trust::Recall{record.certificates, record.hand_made, record.logins});
   if (bytes == remembered_) co_return OkStatus();
   const Status written = co_await parts_.InFolder(&Folder::Update, name, bytes);
   if (written.ok()) remembered_ = bytes;

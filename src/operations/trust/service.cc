@@ -16,11 +16,13 @@
 #include "src/operations/trust/check_service.h"
 #include "src/operations/trust/invitations.h"
 #include "src/operations/trust/keeper.h"
+#include "src/operations/trust/login_renewal.h"
 #include "src/operations/trust/parts.h"
 #include "src/operations/trust/recorded_nodes.h"
 #include "src/operations/trust/trust_command.h"
 #include "src/operations/trust/user_certificates.h"
 #include "src/services/frontend/config/flag_reader.h"
+#include "src/services/frontend/config/values.h"
 #include "src/services/frontend/etcd/errors.h"
 
 namespace cairn::pki {
@@ -62,6 +64,9 @@ Reply<frontend::Empty> NoteLeft(Parts& parts, const Incoming<kLeftCall>& call) {
 }
 
 constexpr auto kPkiFlags = std::to_array<config::FlagSpec>({
+    {"ca-auto-replace", config::FlagKind::kBool, "true", config::FlagTopic::kOwn,
+     "replace the CAs after the removal of a member, if that locks nobody out",
+     &config::kSingleSetting},
     {"certificate-hosts", config::FlagKind::kList, "", config::FlagTopic::kOwn,
      "more names and addresses for this member's certificates, such as a load balancer's",
      &config::kSingleSetting},
@@ -80,6 +85,7 @@ struct PkiConfig {
   std::string folder;                  // empty: the service is off
   std::vector<std::string> addresses;  // the hosts of this member's URLs
   Issuing settings;                    // without those
+  bool replaces_unasked = true;
 
   Issuing With(Issuing more) const {
     more.hosts.insert(more.hosts.begin(), addresses.begin(), addresses.end());
@@ -103,12 +109,17 @@ Result<Issuing> ReadIssuing(const config::FlagValues& values) {
   return issuing;
 }
 
+bool ReplacesUnasked(const config::FlagValues& values) {
+  return config::ParseBool(values.Get("ca-auto-replace")).value_or(false);
+}
+
 class Authority final : public frontend::Running {
  public:
   Authority(const frontend::Process& process, PkiConfig config) : config_(std::move(config)) {
     ServeAll(process.calls);
     if (config_.folder.empty()) return;
     parts_.emplace(process, config_.folder, config_.With(config_.settings));
+    parts_->replaces_unasked = config_.replaces_unasked;
     checks_.emplace(process);
     keeper_.emplace(*parts_, process.removed);
     nodes_.emplace(*parts_, *keeper_);
@@ -122,6 +133,7 @@ class Authority final : public frontend::Running {
     const Result<Issuing> settings = ReadIssuing(values);
     if (!parts_ || !settings.ok()) return;
     parts_->own = config_.With(*settings);
+    parts_->replaces_unasked = ReplacesUnasked(values);
     // If this fails, the next start lacks the names for a moment.
     parts_->UpdateFileLater(kHostsFile, Join(settings->hosts, ","));
   }
@@ -150,6 +162,8 @@ class Authority final : public frontend::Running {
     serve(kTrustStatusCall, TellTrustStatus);
     serve(kReplaceCall, ReplaceAuthorities);
     serve(kSignUserCall, SignUser);
+    serve(kSignLoginCall, SignUser);
+    serve(kRenewLoginCall, RenewLogin);
     serve(kCertificatesCall, ListCertificates);
     serve(kRevokeCall, RevokeCertificate);
     serve(kRecordCall, RecordCertificate);
@@ -218,7 +232,7 @@ Result<frontend::Setup> ConfigurePki(const config::FlagValues& values, config::T
                                      config::Common* member) {
   const Result<Issuing> settings = ReadIssuing(values);
   if (!settings.ok()) return settings.status();
-  PkiConfig pki{std::string(values.Get("pki-dir")), {}, *settings};
+  PkiConfig pki{std::string(values.Get("pki-dir")), {}, *settings, ReplacesUnasked(values)};
   for (const auto& urls : {member->advertise_client_urls, member->advertise_peer_urls}) {
     for (const membership::Url& url : urls) {
       if (IsHost(url.host) && std::ranges::count(pki.addresses, url.host) == 0)

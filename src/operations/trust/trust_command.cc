@@ -6,6 +6,7 @@
 #include "src/base/json.h"
 #include "src/base/text.h"
 #include "src/cluster/monitor/words.h"
+#include "src/cluster/trust/logins.h"
 #include "src/env/posix/real_env.h"
 #include "src/operations/trust/node_certificates.h"
 #include "src/operations/trust/protocol.h"
@@ -47,7 +48,22 @@ Result<int> Connected(const Invocation& call) {
   return client::Finish(kVerb(**cluster, call));
 }
 
+using Teller = void (*)(const std::string& line);
+Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::Duration timeout,
+                                 Teller tell);
+
 // ---- cairn invite
+
+// After `cairn member rm`, the next step is often an invitation. Scripts read only its token.
+Status AwaitUnasked(RootClient& cluster) {
+  constexpr env::Duration kTimeout = std::chrono::minutes(3);
+  const Teller tell = [](const std::string& line) { frontend::Complain(line, 0); };
+  const auto status = cluster.Ask(kTrustStatusCall);
+  if (!status.ok() || status->unasked == 0 || status->phase == Phase::kSettled)
+    return status.status();
+  tell("waiting until the cluster has replaced its CAs, after the removal of a member");
+  return AwaitSettled(cluster, *status, kTimeout, tell).status();
+}
 
 Printed Create(RootClient& cluster, const Invocation& call) {
   const auto role = std::ranges::find(kRoleNames, call.operands[0]) - kRoleNames.begin();
@@ -57,6 +73,7 @@ Printed Create(RootClient& cluster, const Invocation& call) {
     return Invalid("--ttl must be from 1s to 24h");
   if (call.Has("address") && !IsHost(terms.address))
     return Invalid(Quoted(terms.address) + " is not the host name or IP address of a machine");
+  if (Status s = AwaitUnasked(cluster); !s.ok()) return s;
   const Result<std::string> token = cluster.Ask(kInviteCall, terms);
   return token.ok() ? "cairn join " + *token + "\n" : token;
 }
@@ -118,8 +135,14 @@ std::string AdviceOnSuperseded(const std::vector<trust::Node>& nodes) {
   return monitor::Printable(text) + " See docs/operating/certificates.md#machines-that-are-off";
 }
 
+std::string WaitForClients(const TrustStatus& status) {
+  if (status.wait_seconds == 0) return "";
+  return " It waits up to " + monitor::Span(status.wait_seconds) + " for the clients of " +
+         Listed(status.late) + "; `cairn ca replace --now` ends that.";
+}
+
 std::string AdviceOnAwaited(const TrustStatus& status) {
-  if (status.awaited.empty()) return "";
+  if (status.awaited.empty()) return WaitForClients(status);
   const std::string waits = " It waits for " + Listed(status.awaited) + ".";
   if (!status.superseded.empty()) return waits + AdviceOnSuperseded(status.superseded);
   return waits +
@@ -135,8 +158,11 @@ Printed Show(RootClient& cluster, const Invocation& call) {
   std::string text = WordsOf(status->phase).doing + AdviceOnAwaited(*status) +
                      "\nMembers with the keys of the CAs: " + Listed(status->members) + "\n";
   if (status->exposed.empty()) return text;
-  return text + "Removed members that have them too: " + Listed(status->exposed) + "\n" +
-         (status->phase == Phase::kSettled ? "Run `cairn ca replace`.\n" : "");
+  text += "Removed members that have them too: " + Listed(status->exposed) + "\n";
+  if (status->phase != Phase::kSettled) return text;
+  if (status->hindrance.empty()) return text + "Run `cairn ca replace`.\n";
+  return text + "Run `cairn ca replace`. It does not begin by itself, because " +
+         monitor::Printable(status->hindrance) + ".\n";
 }
 
 Printed PrintCertificate(RootClient& cluster, const Invocation& /*call*/) {
@@ -144,9 +170,26 @@ Printed PrintCertificate(RootClient& cluster, const Invocation& /*call*/) {
   return status.ok() ? Printed(status->authorities) : status.status();
 }
 
-Status ConfirmReplacement(const Invocation& call, const TrustStatus& status) {
-  if (status.certified.empty()) return client::Confirm(call, "Replace both CAs?");
-  frontend::Say("The certificates of " + Listed(status.certified) + " will end with the old CAs.");
+Status ConfirmReplacement(const Invocation& call, const TrustStatus& status, int64_t wait_seconds) {
+  if (!status.renewing.empty()) {
+    frontend::Say("The logins of " + Listed(status.renewing) + " renew themselves. " +
+                  (wait_seconds == 0 ? "The replacement does not wait for them."
+                                     : "The replacement waits up to " +
+                                           monitor::Span(wait_seconds) + " for them."));
+  }
+  const bool outgrows_chain = status.unasked >= trust::kLongestChain;
+  if (outgrows_chain) {
+    frontend::Say(
+        "The cluster has replaced its CAs several times by itself. Clients with a ca.pem from "
+        "before that will fail, also /etc/cairn/ca.pem on members. Give them `cairn ca cert` "
+        "first.");
+  }
+  if (!status.certified.empty()) {
+    frontend::Say("The certificates of " + Listed(status.certified) +
+                  " will end with the old CAs, because nothing renews them.");
+  }
+  if (!outgrows_chain && status.certified.empty())
+    return client::Confirm(call, "Replace both CAs?");
   return client::ConfirmAlways(call, "Replace both CAs?");
 }
 
@@ -154,11 +197,13 @@ std::string AdviceAfter(const TrustStatus& status, const trust::Names& certified
   std::string text =
       "Both CAs are replaced, and the cluster refuses certificates of the old ones.\n\n"
       "- Clients with the old ca.pem keep working, but whoever has the old key could pose as the\n"
-      "  cluster to them. Give each the new one: cairn ca cert > ca.pem\n"
+      "  cluster to them. Give the new one to each without `cairn login`: cairn ca cert > ca.pem\n"
       "  On each member: install -m644 /var/lib/cairn/pki/ca.pem /etc/cairn/ca.pem\n"
       "- Renew your secret copy of ca.* and peer-ca.* from /var/lib/cairn/pki.\n";
   if (!certified.empty())
     text += "- These users need new certificates (`cairn login`): " + Listed(certified) + "\n";
+  if (!status.late.empty())
+    text += "- Clients of these users renew at their next use: " + Listed(status.late) + "\n";
   text += "- Whoever had the old keys could act as root, so check these.\n  Members: " +
           Listed(status.members) +
           "\n  Users with the role root: " + Listed(status.administrators) + "\n";
@@ -168,13 +213,15 @@ std::string AdviceAfter(const TrustStatus& status, const trust::Names& certified
 }
 
 // Its own connection may break when the certificates change, so errors do not end the wait.
-Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::Duration timeout) {
+Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::Duration timeout,
+                                 Teller tell) {
   env::posix::RealEnv real;
   env::Executor& clock = real.env().executor;
   const env::Time end = clock.Now() + timeout;
   Status failure;
   for (Phase told = Phase::kSettled; status.phase != Phase::kSettled;) {
-    if (std::exchange(told, status.phase) != status.phase) frontend::Say(WordsOf(told).doing);
+    if (std::exchange(told, status.phase) != status.phase)
+      tell(WordsOf(told).doing + WaitForClients(status));
     if (clock.Now() >= end) {
       return Status(StatusCode::kDeadlineExceeded,
                     "the replacement has not ended yet, and goes on by itself." +
@@ -193,6 +240,12 @@ Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::D
 Printed Replace(RootClient& cluster, const Invocation& call) {
   const std::optional<env::Duration> timeout = config::ParseDuration(call.Get("wait"));
   if (!timeout) return Invalid("--wait takes a time, such as 2m");
+  const std::optional<env::Duration> for_clients = config::ParseDuration(call.Get("clients-wait"));
+  if (!for_clients || *for_clients < env::Duration(0) || *for_clients > std::chrono::days(30))
+    return Invalid("--clients-wait takes a time of up to 720h, such as 10m");
+  if (call.On("now") && call.Has("clients-wait"))
+    return Invalid("give --now or --clients-wait, not both");
+  const int64_t wait_seconds = call.On("now") ? 0 : *for_clients / env::seconds(1);
   const auto before = cluster.Ask(kTrustStatusCall);
   if (!before.ok()) return before.status();
   // One that is under way may end before the next call, which must not begin another.
@@ -200,9 +253,15 @@ Printed Replace(RootClient& cluster, const Invocation& call) {
   ReplaceRequest request{before->generation - (begins ? 0 : 1)};
   const std::string without = Join(call.All("without"), ",");
   for (const std::string_view name : SplitList(without)) request.without.emplace(name);
-  if (Status s = begins ? ConfirmReplacement(call, *before) : OkStatus(); !s.ok()) return s;
+  // A cluster without logins may be too old for this field.
+  if (!before->renewing.empty() && (begins || call.On("now") || call.Has("clients-wait")))
+    request.wait_seconds = wait_seconds;
+  if (Status s = begins ? ConfirmReplacement(call, *before, wait_seconds) : OkStatus(); !s.ok())
+    return s;
   Result<TrustStatus> status = cluster.Ask(kReplaceCall, request);
-  if (status.ok()) status = AwaitSettled(cluster, *status, *timeout);
+  const env::Duration longer =
+      env::seconds(call.Has("wait") ? 0 : request.wait_seconds.value_or(0));
+  if (status.ok()) status = AwaitSettled(cluster, *status, *timeout + longer, frontend::Say);
   if (!status.ok()) return status.status();
   return AdviceAfter(*status, before->certified);
 }
@@ -234,8 +293,9 @@ frontend::Command CaCommand() {
       "ca",
       frontend::Task::kCluster,
       "show or replace the CAs from `cairn init`",
-      "Each member has the keys of both CAs. Replace them after a member was removed, or a key "
-      "has leaked. The cluster serves meanwhile, and goes on if this command is interrupted. "
+      "Each member has the keys of both CAs. Replace them if a key has leaked, or the status asks "
+      "for it after a removal. The cluster serves meanwhile, and goes on if this command is "
+      "interrupted. "
       "This needs the role root. See docs/operating/certificates.md.",
       {{"status", "", "show who has the keys, and how far a replacement is", Connected<Show>},
        {"cert", "", "print the certificate that clients should trust", Connected<PrintCertificate>},
@@ -244,7 +304,10 @@ frontend::Command CaCommand() {
       {{"status", {client::kJsonFlag}},
        {"replace",
         {{"without", "NAME...", "do not wait for these members, data nodes or workers"},
-         {"wait", "TIME", "how long to wait for the end", "2m"},
+         {"clients-wait", "TIME", "how long the clients from `cairn login` get to renew", "1m"},
+         {"now", "", "do not wait for those; they renew at their next connection"},
+         {"wait", "TIME",
+          "how long this command waits for the end; the default adds --clients-wait", "2m"},
          {"yes", "", "do not ask; a script needs this if users' certificates would end"}}},
        client::ConnectionFlags()},
       "cairn ca replace"};

@@ -47,13 +47,6 @@ bool MaySee(Parts& parts, const auth::Caller& caller, const trust::Certificate& 
   return certificate.user == caller.name || parts.users().MayAdminister(caller).ok();
 }
 
-// 0 if that has passed.
-int64_t SecondsLeft(const X509* certificate) {
-  int days = 0, seconds = 0;
-  if (ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) != 1) return 0;
-  return std::max<int64_t>(int64_t{days} * 86'400 + seconds, 0);
-}
-
 // It only finds out which list is meant. Each handshake checks the whole chain.
 bool LeadsTo(const std::string& chain, const std::string& authorities) {
   const size_t last = chain.rfind("-----BEGIN CERTIFICATE-----");
@@ -62,6 +55,15 @@ bool LeadsTo(const std::string& chain, const std::string& authorities) {
 }
 
 }  // namespace
+
+int64_t SecondsLeft(const std::string& certificate) {
+  const tls::CertificatePtr leaf = tls::NextCertificate(tls::ReadFrom(certificate));
+  int days = 0, seconds = 0;
+  if (leaf == nullptr ||
+      ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(leaf.get())) != 1)
+    return 0;
+  return std::max<int64_t>(int64_t{days} * 86'400 + seconds, 0);
+}
 
 Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
   UserRequest wish = call.request;
@@ -88,7 +90,11 @@ Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call) {
   const int64_t until = parts.env.executor.UnixNanos() / 1'000'000'000 + seconds;
   const trust::Certify certify{tls::KeyId(files->certificate),
                                {wish.user, tls::KeyId(*signer), until}};
-  const Result<trust::Record> recorded = co_await parts.Submit(certify, call.caller);
+  trust::Change change = certify;
+  if (call.declared == &kSignLoginCall && parts.HasState() &&
+      parts.host.group().versions().Allows(trust::kRecordedKeys))
+    change = trust::CertifyLogin{certify};
+  const Result<trust::Record> recorded = co_await parts.Submit(change, call.caller);
   if (!recorded.ok()) co_return recorded.status();
   co_await AwaitAdmitted(parts, *recorded);
   files->id = CertificateId(certify.key);
@@ -106,7 +112,7 @@ Reply<UserCertificate> RecordCertificate(Parts& parts, const Incoming<kRecordCal
     co_return Invalid("neither ca.key nor peer-ca.key of this cluster has signed the certificate");
   if (!of_peer_ca && !wish.node.empty())
     co_return Invalid("--node needs a certificate that peer-ca.key has signed");
-  const int64_t left = SecondsLeft(leaf.get());
+  const int64_t left = SecondsLeft(wish.certificate);
   if (left == 0) co_return Invalid("the certificate has expired; sign it again");
   const Result<trust::Record> before = co_await parts.Read();
   if (!before.ok()) co_return before.status();
@@ -156,6 +162,12 @@ Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCal
     co_return Status(StatusCode::kNotFound, "there is no such certificate; see `cairn cert ls`");
   const Result<trust::Record> revoked = co_await parts.Submit(revoke, call.caller);
   if (!revoked.ok()) co_return revoked.status();
+  // No backup carries it to the other site any more.
+  if (revoked->logins.contains(revoke.key) && parts.RoleOfSite() >= apply::SiteRole::kHandingOver) {
+    co_return Status(StatusCode::kFailedPrecondition,
+                     "it is revoked only here, because this site has stopped its writes; repeat "
+                     "this at the site that takes over");
+  }
   co_return frontend::Empty();
 }
 

@@ -5,7 +5,11 @@
 
 namespace cairn::pki {
 
-// The user gets the certificate only after the log has recorded it, so each can be revoked.
+// Of the first certificate in the text. 0 if that has expired, or there is none.
+int64_t SecondsLeft(const std::string& certificate);
+
+// The user gets the certificate only after the log has recorded it, so each can be revoked. It serves
+// kSignLoginCall too.
 Reply<UserFiles> SignUser(Parts& parts, const Incoming<kSignUserCall>& call);
 Reply<std::vector<UserCertificate>> ListCertificates(Parts& parts, const frontend::OpenCall& call);
 Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCall>& call);

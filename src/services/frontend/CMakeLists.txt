@@ -14,6 +14,7 @@ add_subdirectory(config)
 cairn_library(service SOURCES command.cc help.cc DEPS cairn_settings cairn_membership)
 cairn_library(retention SOURCES retention.cc DEPS cairn_base)
 cairn_library(new_member SOURCES new_member.cc DEPS cairn_datadir cairn_service)
+add_subdirectory(login)
 add_subdirectory(client)
 
 cairn_library(boost_json SOURCES boost_json.cc)

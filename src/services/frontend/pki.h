@@ -1,4 +1,4 @@
-// What members and nodes share about the certificates of a cluster from `cairn init`.
+// What members, nodes and clients share about the certificates of a cluster from `cairn init`.
 //
 // The CAs, the one of them that signs, and the lists of keys together have an *edition*, a number that
 // rises with each change. A node keeps up with it through the client port of one member:
@@ -6,14 +6,19 @@
 //   1. kEditionCall, every two seconds.
 //   2. kCheckInCall for new files: at its start, for a new edition, and when a renewal is due.
 //   3. kCheckInCall again once it uses them. So the members know when they may drop an old CA.
+//
+// The client of a login has no editions. It sends the same report to kRenewLoginCall, and again after each
+// new certificate, which confirms that.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "src/base/fields.h"
 #include "src/env/file.h"
+#include "src/net/tls/keys.h"
 #include "src/services/frontend/permissions.h"
 
 namespace cairn::pki {
@@ -51,6 +56,37 @@ struct SignedReport {
 };
 void Fields(auto& io, Is<SignedReport> auto& v) { io(v.report, v.signature); }
 
+inline Result<SignedReport> Sign(const frontend::CallSpec& call, const NodeReport& report,
+                                 const std::string& key) {
+  const std::string bytes = codec::Encode(report);
+  const Result<std::string> signature = tls::SignBytes(key, call.path + bytes);
+  if (!signature.ok()) return signature.status();
+  return SignedReport{bytes, *signature};
+}
+
+// It proves only that the caller has the key. Anybody could have made the certificate.
+inline Result<NodeReport> Verify(const frontend::CallSpec& call, const SignedReport& request) {
+  const auto report = codec::Parse<NodeReport>(request.report);
+  if (!report) return frontend::MalformedCall();
+  if (tls::IsSignedBy(report->certificate, call.path + request.report, request.signature))
+    return *report;
+  return Status(StatusCode::kPermissionDenied, "the caller lacks the certificate's key");
+}
+
+struct LoginUpdate {
+  uint64_t site = 0;  // the cluster's id
+  bool takes_writes = false;
+  std::string certificate = {};  // empty: the client's is still good
+  std::string authorities = {};  // of this site and the others
+  std::vector<std::string> endpoints = {}, other_sites = {};
+  uint32_t again_seconds = 0;  // a client that keeps running asks again then
+};
+void Fields(auto& io, Is<LoginUpdate> auto& v) {
+  io(v.site, v.takes_writes, v.certificate, v.authorities, v.endpoints, v.other_sites,
+     v.again_seconds);
+  io.SkipRest();
+}
+
 struct NodeUpdate {
   uint64_t edition = 0;
   NodeFiles files;
@@ -75,6 +111,12 @@ inline constexpr frontend::Call<SignedReport, NodeUpdate> kCheckInCall{
 inline constexpr frontend::Call<std::string, NodeFiles> kRenewCall{
     "/cairnpb.Join/Renew", frontend::kWithCertificate, frontend::OnlyReads,
     frontend::kByAllMembers};
+
+inline constexpr frontend::Permission kWithKeyOfLogin = frontend::Permission::kAnybody;
+// PermissionDenied: the login has ended. NotFound: this site does not know it. FailedPrecondition: the
+// certificate may work, but nothing renews it.
+inline constexpr frontend::Call<SignedReport, LoginUpdate> kRenewLoginCall{
+    "/cairnpb.Trust/RenewLogin", kWithKeyOfLogin, frontend::WritesOwnLine, frontend::kByAllMembers};
 
 inline Status Save(env::FileSystem& files, const std::string& folder, const NodeFiles& node) {
   Status saved = env::ReplaceFile(files, folder + "/ca.pem", node.authorities);

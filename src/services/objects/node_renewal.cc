@@ -10,7 +10,6 @@
 #include "src/env/worker.h"
 #include "src/net/tls/admitted.h"
 #include "src/net/tls/host_names.h"
-#include "src/net/tls/keys.h"
 #include "src/net/tls/network.h"
 #include "src/net/tls/pem.h"
 #include "src/net/tls/self_signed.h"
@@ -160,10 +159,9 @@ env::Routine<Status> NodeRenewal::Renew() {
 NodeRenewal::Reply NodeRenewal::CheckIn(uint64_t uses) {
   const Result<std::string> certificate = Read("peer.pem"), key = Read("peer.key");
   if (!certificate.ok() || !key.ok()) return Call(check_in_, key.ok() ? certificate : key);
-  const std::string report = codec::Encode(pki::NodeReport{*certificate, host_, uses});
-  const Result<std::string> signature = tls::SignBytes(*key, pki::kCheckInCall.path + report);
-  if (!signature.ok()) return Call(check_in_, signature);
-  return Call(check_in_, codec::Encode(pki::SignedReport{report, *signature}));
+  const auto report = pki::Sign(pki::kCheckInCall, {*certificate, host_, uses}, *key);
+  if (!report.ok()) return Call(check_in_, report.status());
+  return Call(check_in_, codec::Encode(*report));
 }
 
 // An error in place of the request is also the reply.

@@ -17,6 +17,7 @@
 #include "src/net/tls/pem.h"
 #include "src/net/tls/self_signed.h"
 #include "src/operations/trust/protocol.h"
+#include "src/services/frontend/client/blocking_client.h"
 #include "src/services/frontend/client/from_file.h"
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/client/own_calls.h"
@@ -135,8 +136,14 @@ Result<int> ShowFingerprints(const Invocation& call) {
   if (!options.ok()) return options.status();
   if (options->ca_file.empty()) return Invalid("no client file names a CA; give --cacert");
   env::posix::PosixFileSystem files;
-  const Result<std::string> text = env::ReadWholeFile(files, options->ca_file);
+  Result<std::string> text = env::ReadWholeFile(files, options->ca_file);
   if (!text.ok()) return client::Failed(text.status());
+  // The cluster may have replaced that CA, which still vouches for its successor.
+  if (!call.Has("cacert") && options->verify_server &&
+      std::ranges::all_of(options->endpoints, &membership::Url::tls)) {
+    const auto present = client::BlockingClient(*options).Ask(pki::kAuthorityCall);
+    if (present.ok()) text = present;
+  }
   std::vector<std::string> all;
   for (const Authority& each : AuthoritiesIn(*text)) all.push_back(each.fingerprint);
   if (all.empty()) return Invalid(options->ca_file + " has no certificate");

@@ -16,6 +16,7 @@
 #include "src/env/posix/file.h"
 #include "src/env/posix/pipe.h"
 #include "src/env/posix/real_env.h"
+#include "src/env/posix/rewrite.h"
 #include "src/net/tls/self_signed.h"
 #include "src/operations/trust/protocol.h"
 #include "src/operations/users/account/cert_command.h"
@@ -24,6 +25,7 @@
 #include "src/services/frontend/client/output.h"
 #include "src/services/frontend/client/own_calls.h"
 #include "src/services/frontend/config/client_file.h"
+#include "src/services/frontend/login/live_file.h"
 #include "src/services/frontend/status_calls.h"
 #include "src/services/s3/wiring/key_calls.h"
 #include "src/services/s3/wiring/key_command.h"
@@ -32,7 +34,6 @@ namespace cairn::account {
 namespace {
 
 constexpr char kStatusCall[] = "/etcdserverpb.Auth/AuthStatus";  // it needs no user
-constexpr std::string_view kWrittenByLogin = "# From `cairn login`.\n";
 
 // Takes them as OpenSSL and browsers show them, too.
 Result<std::vector<std::string>> ReadFingerprints(const std::string& list) {
@@ -56,6 +57,7 @@ class HostLogin {
   HostLogin(const frontend::Invocation& call, std::string path, client::Options options)
       : call_(call), options_(std::move(options)) {
     file_.path = std::move(path);
+    file_.from_login = true;
     std::string random(4, '\0');
     real_.loop().FillSecret(random);
     for (const char c : random) tag_ += kHexAlphabet[c & 15];
@@ -67,23 +69,40 @@ class HostLogin {
   }
 
   client::Printed Run() {
-    Status s = ReadEarlierFile();
-    if (s.ok()) s = files().CreateDirectories(env::ParentOf(file_.path));
+    if (Status s = Write(); !s.ok()) return s;
+    TryRenewal();
+    return "wrote " + file_.path + notes_ + "\n";
+  }
+
+ private:
+  Status Write() {
+    Status s = files().CreateDirectories(env::ParentOf(file_.path));
+    // A program that renews the earlier login must not write it back. Without the lock, none writes.
+    const auto lock = env::posix::LockFolder(env::ParentOf(file_.path), /*wait=*/true);
+    if (s.ok()) s = ReadEarlierFile();
     if (s.ok() && call_.Has("fingerprint")) s = TrustByFingerprint();
     if (s.ok()) s = SaveAuthorities();
     file_.endpoints = options_.endpoints;
     if (s.ok() && !options_.user.empty()) s = LogIn();
     if (s.ok() && !file_.cacert.empty() && IsRenewable(earlier_.cacert))
       s = TakePlaceOf(earlier_.cacert, &file_.cacert);
-    if (s.ok())
-      s = env::ReplaceFile(files(), file_.path,
-                           std::string(kWrittenByLogin) + config::FormatClientFile(file_));
-    if (!s.ok()) return s;
-    unused_ = FilesOfEarlierLogin();
-    return "wrote " + file_.path + notes_ + "\n";
+    if (s.ok()) s = env::ReplaceFile(files(), file_.path, config::FormatClientFile(file_));
+    if (s.ok()) unused_ = FilesOfEarlierLogin();
+    return s;
   }
 
- private:
+  // That also adds the other sites.
+  void TryRenewal() {
+    const auto written = config::LoadClientFile(
+        files(), file_.path, [this](const char* name) { return call_.Variable(name); });
+    if (!written.ok() || !client::LiveFile::Renews(*written)) return;
+    client::LiveFile live(*written, "", options_.dial_timeout + options_.command_timeout);
+    const client::LiveFile::State state = live.Refresh();
+    if (state.site != 0) notes_ += "; the login renews itself";
+    if (state.failure.code() == StatusCode::kFailedPrecondition)
+      notes_ += "; it does not renew itself until you log in again after the cluster's upgrade";
+  }
+
   env::FileSystem& files() { return real_.env().files; }
   const membership::Url& host() const { return options_.endpoints.front(); }
   std::string Beside(const std::string& name) const {
@@ -96,7 +115,7 @@ class HostLogin {
     if (!files().Exists(file_.path)) return OkStatus();
     const Result<std::string> text = env::ReadWholeFile(files(), file_.path);
     if (!text.ok()) return text.status();
-    if (!text->starts_with(kWrittenByLogin)) {
+    if (!config::IsFromLogin(*text)) {
       return {StatusCode::kAlreadyExists,
               file_.path + " is not from `cairn login`; remove it, or give another --client-file"};
     }
@@ -245,6 +264,8 @@ class HostLogin {
     if (!host().tls()) return Status(StatusCode::kFailedPrecondition, "this endpoint has no TLS");
     const Result<pki::UserRequest> request = CertificateRequest("", key, 0);
     if (!request.ok()) return request.status();
+    Result<pki::UserFiles> made = Call(options_, pki::kSignLoginCall, *request);
+    if (made.status().code() != StatusCode::kUnimplemented) return made;
     return Call(options_, pki::kSignUserCall, *request);
   }
 

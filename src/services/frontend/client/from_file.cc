@@ -4,13 +4,17 @@
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <map>
 
 #include "src/base/invalid.h"
 #include "src/base/text.h"
+#include "src/cluster/monitor/words.h"
+#include "src/env/guarded.h"
 #include "src/env/posix/file.h"
 #include "src/services/frontend/command.h"
 #include "src/services/frontend/config/client_file.h"
 #include "src/services/frontend/config/plain_text.h"
+#include "src/services/frontend/login/live_file.h"
 
 namespace cairn::client {
 namespace {
@@ -53,6 +57,20 @@ Result<std::vector<std::string>> ReadAccessKey(env::FileSystem& files, const std
 
 }  // namespace
 
+std::shared_ptr<LiveFile> Enliven(const config::ClientFile& file, const std::string& home,
+                                  env::Duration timeout) {
+  auto live = std::make_shared<LiveFile>(file, home, timeout);
+  if (!LiveFile::Renews(file)) return live;
+  static env::Guarded<std::map<std::string, std::shared_ptr<LiveFile>>> known;
+  const std::shared_ptr<LiveFile> first = known.Lock()->try_emplace(file.cert, live).first->second;
+  if (first != live) return first;
+  const LiveFile::State state = live->Refresh();
+  for (const Status& trouble : {state.ended, state.unsaved}) {
+    if (!trouble.ok()) frontend::Complain(monitor::Printable(trouble.message()), 0);
+  }
+  return live;
+}
+
 Result<std::vector<std::string>> WithFileVariables(std::span<const std::string> environment,
                                                    std::string_view endpoints) {
   const auto variable = [&](const char* name) { return SetIn(environment, name); };
@@ -62,7 +80,9 @@ Result<std::vector<std::string>> WithFileVariables(std::span<const std::string> 
   }
   std::vector<std::string> all(environment.begin(), environment.end());
   env::posix::PosixFileSystem files;
-  const Result<config::ClientFile> file = config::LoadClientFile(files, "", variable);
+  Result<config::ClientFile> file = config::LoadClientFile(files, "", variable);
+  if (file.ok() && given.empty() && LiveFile::Renews(*file))
+    file = Enliven(*file, variable("HOME"), LiveFile::kUsualTimeout)->state().file;
   if (!file.ok() && given.empty()) return file.status();
   if (!file.ok() || file->s3_endpoint.empty() || !AreAllAmong(given, file->s3_endpoint)) return all;
   if (given.empty()) all.push_back("AWS_ENDPOINT_URL=" + file->s3_endpoint);

@@ -9,7 +9,16 @@
 #include "src/base/status.h"
 #include "src/services/frontend/client/options.h"
 
+namespace cairn::config {
+struct ClientFile;
+}
+
 namespace cairn::client {
+
+// Brings a file from `cairn login` up to date, once for each process, and says on stderr if its login
+// has ended. All callers with that file get the same object.
+std::shared_ptr<LiveFile> Enliven(const config::ClientFile& file, const std::string& home,
+                                  env::Duration timeout);
 
 // ReadOptions for a command that gets a login, and so must not use the file's.
 Result<Options> ReadOptionsWithoutFileLogin(const frontend::Invocation& call);

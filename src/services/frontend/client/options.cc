@@ -16,6 +16,7 @@
 #include "src/services/frontend/command.h"
 #include "src/services/frontend/config/client_file.h"
 #include "src/services/frontend/config/values.h"
+#include "src/services/frontend/login/live_file.h"
 
 namespace cairn::client {
 namespace {
@@ -59,8 +60,10 @@ bool GivesEndpoints(const frontend::Invocation& call) {
 // Whether the call names only members that the file names too.
 bool StaysWithin(const frontend::Invocation& call, const config::ClientFile& file) {
   const std::string given = ValueOf(call, "endpoints").text;
+  std::vector<membership::Url> all = file.endpoints;
+  all.insert(all.end(), file.other_sites.begin(), file.other_sites.end());
   return std::ranges::all_of(SplitList(given), [&](std::string_view text) {
-    return std::ranges::any_of(file.endpoints, [&](const membership::Url& known) {
+    return std::ranges::any_of(all, [&](const membership::Url& known) {
       const size_t skipped = text.find("://") == text.npos ? known.text.find("://") + 3 : 0;
       return membership::SamePlaces({known.text.substr(0, skipped).append(text)}, {known.text},
                                     nullptr);
@@ -68,8 +71,8 @@ bool StaysWithin(const frontend::Invocation& call, const config::ClientFile& fil
   });
 }
 
-// What this call may take from the client file.
-Result<config::ClientFile> FileFor(const frontend::Invocation& call, bool with_login) {
+// What this call may take from the client file. It sets Options::file.
+Result<config::ClientFile> FileFor(const frontend::Invocation& call, bool with_login, Options* to) {
   // A command without the flag means another system, as `cairn migrate` does.
   const bool takes_file = std::ranges::any_of(call.command->flags, [](const auto& group) {
     return std::ranges::count(group.flags, "client-file", &frontend::Flag::names) > 0;
@@ -83,6 +86,10 @@ Result<config::ClientFile> FileFor(const frontend::Invocation& call, bool with_l
   // A file that nobody has asked for must not get in the way of a call to another cluster.
   if (elsewhere && named.empty()) return config::ClientFile();
   if (!file.ok()) return file;
+  if (with_login && !elsewhere && !file->endpoints.empty()) {
+    to->file = Enliven(*file, call.Variable("HOME"), to->dial_timeout + env::seconds(1));
+    if (LiveFile::Renews(*file)) file = to->file->state().file;
+  }
   if (elsewhere || !with_login || IsGiven(call, "user") || IsGiven(call, "cert") ||
       IsGiven(call, "key")) {
     for (std::string* part : {&file->cert, &file->key, &file->user, &file->password_file})
@@ -184,12 +191,13 @@ Status ReadUser(const frontend::Invocation& call, const config::ClientFile& file
 }
 
 Result<Options> ReadAllOptions(const frontend::Invocation& call, bool with_file_login) {
-  const Result<config::ClientFile> file = FileFor(call, with_file_login);
-  if (!file.ok()) return file.status();
   Options options;
-  Status s = ReadCertificates(call, *file, &options);
+  Status s = ReadTimeout(ValueOf(call, "dial-timeout"), &options.dial_timeout);
+  if (!s.ok()) return s;
+  const Result<config::ClientFile> file = FileFor(call, with_file_login, &options);
+  if (!file.ok()) return file.status();
+  s = ReadCertificates(call, *file, &options);
   if (s.ok()) s = ReadEndpoints(call, *file, &options);
-  if (s.ok()) s = ReadTimeout(ValueOf(call, "dial-timeout"), &options.dial_timeout);
   if (s.ok()) s = ReadTimeout(ValueOf(call, "command-timeout"), &options.command_timeout);
   if (s.ok()) s = ReadUser(call, *file, &options);
   if (!s.ok()) return s;

@@ -1,6 +1,7 @@
 // How a command reaches a cluster: etcdctl's connection flags and ETCDCTL_* variables.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,6 +17,8 @@ struct Invocation;
 
 namespace cairn::client {
 
+class LiveFile;
+
 struct Options {
   std::vector<membership::Url> endpoints;
   std::string ca_file;  // empty: the system's authorities
@@ -26,8 +29,9 @@ struct Options {
   std::string password;
   env::Duration dial_timeout = env::seconds(2);
   env::Duration command_timeout = env::seconds(5);
-  std::string store = {};          // the named store that gRPC calls are for; no flag sets it
-  std::string password_file = {};  // empty: `password` is not from a file
+  std::string store = {};               // the named store that gRPC calls are for; no flag sets it
+  std::string password_file = {};       // empty: `password` is not from a file
+  std::shared_ptr<LiveFile> file = {};  // null: no client file counts
 };
 
 // For these verbs, or for all. --endpoints is the first.

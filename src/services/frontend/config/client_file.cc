@@ -17,6 +17,8 @@
 namespace cairn::config {
 namespace {
 
+constexpr std::string_view kWrittenByLogin = "# From `cairn login`.\n";
+
 struct TextKey {
   std::string_view name;
   std::string ClientFile::*field;
@@ -33,7 +35,7 @@ constexpr auto kTextKeys = std::to_array<TextKey>({
 });
 
 Status CheckKey(const std::string& key) {
-  std::vector<std::string_view> known = {"endpoints", "endpoints-file"};
+  std::vector<std::string_view> known = {"endpoints", "endpoints-file", "other-sites"};
   for (const TextKey& each : kTextKeys) known.push_back(each.name);
   if (std::ranges::count(known, key) > 0) return OkStatus();
   if (key == "password")
@@ -65,7 +67,8 @@ class FlatYaml {
       if (Status s = CheckKey(*key); !s.ok()) return s;
       const Result<std::vector<std::string>> items = Value();
       if (!items.ok()) return items.status();
-      if (items->size() > 1 && *key != "endpoints" && *key != "s3-endpoint")
+      if (items->size() > 1 && *key != "endpoints" && *key != "other-sites" &&
+          *key != "s3-endpoint")
         return Invalid(*key + " takes one value, but " + Quoted(items->back()) + " follows");
       if (!values.emplace(*key, Join(*items, ",")).second)
         return Invalid(*key + " is there twice; remove one");
@@ -174,12 +177,13 @@ class FlatYaml {
   bool in_braces_ = false;
 };
 
-Status ReadEndpointList(std::string list, ClientFile* file) {
+Status ReadEndpointList(std::string list, const ClientFile& file,
+                        std::vector<membership::Url>* to) {
   std::ranges::replace_if(list, absl::ascii_isspace, ',');
   for (const std::string_view text : SplitList(list)) {
-    auto url = ParseClientUrl(std::string(text), !file->cacert.empty() || !file->cert.empty());
+    auto url = ParseClientUrl(std::string(text), !file.cacert.empty() || !file.cert.empty());
     if (!url.ok()) return url.status();
-    file->endpoints.push_back(*std::move(url));
+    to->push_back(*std::move(url));
   }
   return OkStatus();
 }
@@ -213,7 +217,9 @@ Status TakeValues(env::FileSystem& files, Values values, const std::string& home
     }
     if (text.ok() && !Trim(*text).empty()) list = PlainText(*text);
   }
-  if (Status s = ReadEndpointList(list, file); !s.ok()) return s;
+  if (Status s = ReadEndpointList(list, *file, &file->endpoints); !s.ok()) return s;
+  if (Status s = ReadEndpointList(values["other-sites"], *file, &file->other_sites); !s.ok())
+    return s;
   if (file->cert.empty() != file->key.empty()) return Invalid("give both cert and key, or none");
   if (file->user.empty() && !file->password_file.empty())
     return Invalid("password-file needs a user");
@@ -236,6 +242,8 @@ Result<membership::Url> ParseClientUrl(std::string text, bool tls) {
   return membership::ParseUrl(has_port || text.starts_with("unix") ? text : text + ":2379");
 }
 
+bool IsFromLogin(std::string_view text) { return text.starts_with(kWrittenByLogin); }
+
 std::string OwnClientFile(VariableOf variable) {
   const std::string folder = variable("XDG_CONFIG_HOME"), home = variable("HOME");
   if (folder.starts_with('/')) return folder + "/cairn/client.yml";
@@ -256,6 +264,7 @@ Result<ClientFile> LoadClientFile(env::FileSystem& files, const std::string& nam
   if (text.find('\0') != std::string::npos) return Invalid(name + " is not text");
   if (text.find("ETCDCTL_ENDPOINTS=") != std::string::npos)
     return Invalid(name + " is a script for the shell; source it, or name client.yml");
+  file.from_login = IsFromLogin(text);
   FlatYaml yaml(text);
   Result<Values> values = yaml.Read();
   if (!values.ok())
@@ -282,7 +291,10 @@ Status CheckLoginIsReadable(env::FileSystem& files, const ClientFile& file) {
 }
 
 std::string FormatClientFile(const ClientFile& file) {
-  std::string text = "endpoints: " + Quoted(Join(membership::TextsOf(file.endpoints), ",")) + "\n";
+  std::string text(file.from_login ? kWrittenByLogin : "");
+  text += "endpoints: " + Quoted(Join(membership::TextsOf(file.endpoints), ",")) + "\n";
+  if (!file.other_sites.empty())
+    text += "other-sites: " + Quoted(Join(membership::TextsOf(file.other_sites), ",")) + "\n";
   for (const TextKey& key : kTextKeys) {
     if (!(file.*key.field).empty())
       text += std::string(key.name) + ": " + Quoted(file.*key.field) + "\n";

@@ -21,13 +21,16 @@ inline constexpr char kMachineClientFile[] = "/etc/cairn/client.yml";
 
 // The keys of the file are the fields' names, with hyphens. A file with a login has endpoints.
 struct ClientFile {
-  std::string path;  // empty: there is no file
-  std::vector<membership::Url> endpoints;
+  std::string path;         // empty: there is no file
+  bool from_login = false;  // its first line says so; that is no key
+  std::vector<membership::Url> endpoints, other_sites;
   std::string cacert, cert, key, user, password_file, s3_endpoint, access_key_file;
 };
 
 // The value of an environment variable; empty if it is not set.
 using VariableOf = absl::FunctionRef<std::string(const char* name)>;
+
+bool IsFromLogin(std::string_view text);
 
 // Where `cairn login` writes. Empty if the user has no home.
 std::string OwnClientFile(VariableOf variable);

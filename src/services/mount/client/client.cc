@@ -66,6 +66,8 @@ void Client::SetGateways(std::vector<env::Address> gateways) {
   parts_->link.SetGateways(std::move(gateways));
 }
 
+void Client::GiveUpSite(const std::string& why) { parts_->link.GiveUpSite(why); }
+
 void Client::Interrupt(Request request, bool fatal) { parts_->calls.Interrupt(request, fatal); }
 void Client::Forget(Ino ino, uint64_t lookups) {
   parts_->gate.Forget(ino, lookups);

@@ -87,6 +87,9 @@ class Client {
   // For the next connections. The list must not be empty.
   void SetGateways(std::vector<env::Address> gateways);
 
+  // Another site serves now. Calls fail from here on, and Stop waits for nothing.
+  void GiveUpSite(const std::string& why);
+
   // A signal has come. The request may get EINTR, inside this call or later. `fatal`: the process
   // is known to die of it, so there is no reason to wait. Unknown requests are ignored.
   void Interrupt(Request request, bool fatal = false);

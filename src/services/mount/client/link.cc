@@ -42,6 +42,12 @@ void GatewaySession::Close() {
   Disconnect();
 }
 
+void GatewaySession::GiveUpSite(const std::string& why) {
+  if (closed_) return;
+  Close();
+  events_.OnDenied({.cause = wire::Farewell::Cause::kFenced, .message = why});
+}
+
 void GatewaySession::SetGateways(std::vector<env::Address> gateways) {
   CHECK(!gateways.empty());
   gateways_ = std::move(gateways);
@@ -129,6 +135,9 @@ void GatewaySession::TryNext(const Status& why, env::Duration pause) {
   if (started_ && !leaving_ && (rotation_.failed_rounds() == 0 || rotation_.failures() % 256 == 0))
     log::Warn("the mount tries another gateway", {{"problem", problem}});
   Disconnect();
+  // A certificate that was revoked or has expired gets no Farewell.
+  if (started_ && why.reason() == Reason::kTlsMismatch)
+    OnDenial({.cause = wire::Farewell::Cause::kDenied, .message = problem});
   rotation_.FailOver();
   if (rotation_.round_ended()) pause = std::max(pause, context_.options.silence / 10);
   context_.After(pause, [this] { Connect(); });

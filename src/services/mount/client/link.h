@@ -55,6 +55,7 @@ class GatewaySession {
   // Asks to end the session. OnSessionEnded follows if that works.
   void Leave();
   void Close();
+  void GiveUpSite(const std::string& why);
   void SetGateways(std::vector<env::Address> gateways);
 
   bool linked() const { return data_ != nullptr; }

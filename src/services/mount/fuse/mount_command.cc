@@ -19,6 +19,7 @@
 #include "src/env/posix/supervisor.h"
 #include "src/env/timer.h"
 #include "src/net/tls/network.h"
+#include "src/services/frontend/login/live_file.h"
 #include "src/services/mount/fuse/arguments.h"
 #include "src/services/mount/fuse/background.h"
 #include "src/services/mount/fuse/fuse_kernel.h"
@@ -79,18 +80,11 @@ class MountProcess {
   env::posix::Loop& loop() { return real_.loop(); }
 
   Status OpenNetworks() {
-    const client::Options& cluster = arguments_.cluster;
-    auto dialer = client::Dialer::Create(real_.env(), cluster);
+    auto dialer = client::Dialer::Create(real_.env(), arguments_.cluster);
     if (!dialer.ok()) return dialer.status();
     dialer_ = *std::move(dialer);
-    tls::Settings settings;
-    settings.ca_file = cluster.ca_file;
-    settings.client_cert_file = cluster.cert_file;
-    settings.client_key_file = cluster.key_file;
-    settings.self_signed = !cluster.verify_server;
-    settings.protocols = {"cairn-mount"};
-    auto network = tls::Wrap(real_.env(), settings);
-    if (!network.ok()) return frontend::WithClientFlags(network.status());
+    auto network = dialer_->NetworkFor("cairn-mount");
+    if (!network.ok()) return network.status();
     network_ = *std::move(network);
     return OkStatus();
   }
@@ -133,6 +127,7 @@ class MountProcess {
 
   void RenewFinder() {
     if (dialer_->options().password == arguments_.cluster.password) return;
+    arguments_.cluster.endpoints = dialer_->options().endpoints;
     auto dialer = client::Dialer::Create(real_.env(), arguments_.cluster);
     if (!dialer.ok()) return background::LogFailure("use the new password")(dialer);
     finder_.reset();
@@ -155,6 +150,24 @@ class MountProcess {
     env::posix::TellSupervisorReady();
     log::Info("mounted", {{"name", arguments_.name}, {"folder", arguments_.folder}});
     FollowGateways();
+    if (arguments_.cluster.file != nullptr) {
+      WatchLogin();
+      watch_.Every(env::seconds(1), [this] { WatchLogin(); });
+    }
+  }
+
+  // The dialer renews it. The old site may be gone, or refuse the new site's certificate, so the mount
+  // cannot count on its Farewell.
+  void WatchLogin() {
+    if (!client_->connected()) dialer_->NoteFailure();
+    const client::LiveFile::State state = arguments_.cluster.file->state();
+    const Status& trouble = state.ended.ok() ? state.unsaved : state.ended;
+    if (std::exchange(login_trouble_, trouble.code()) != trouble.code() && !trouble.ok())
+      log::Warn("cannot renew the login", {{"error", trouble}});
+    if (site_ == 0) site_ = state.site;
+    if (state.site == site_) return;
+    watch_.Cancel();
+    client_->GiveUpSite("the cluster at " + state.file.endpoints.front().text + " serves now");
   }
 
   // Members come and go while a mount lives.
@@ -216,6 +229,9 @@ class MountProcess {
   FuseKernel kernel_;
   std::optional<Client> client_;
   env::Timer search_{loop()};
+  env::Timer watch_{loop()};
+  uint64_t site_ = 0;  // as in LiveFile::State, when the mount began
+  StatusCode login_trouble_ = StatusCode::kOk;
   bool search_fails_ = false;
   bool started_ = false;
   bool stopping_ = false;

@@ -33,10 +33,11 @@ enum MessageField : uint8_t {
   kOtherCommitField = 21,
   kPendingSizeField = 22,
   kPendingBlockField = 23,
+  kOnlyServingField = 24,
 };
 
 // The numbers of a message, by field.
-using FieldValues = std::array<uint64_t, kPendingBlockField>;
+using FieldValues = std::array<uint64_t, kOnlyServingField + 1>;
 
 void PutCommit(ProtoWriter& w, const Commit& commit) {
   w.Int64(kRevisionField, commit.revision);
@@ -69,6 +70,7 @@ struct RequestWriter {
     w.Varint(kTimeField, begin.at_ms);
     w.Bool(kEarlyField, begin.early);
     PutOtherCommit(w, begin.shared);
+    w.Bool(kOnlyServingField, begin.only_serving_site);
   }
   void operator()(const Read& read) {
     PutCommit(w, read.snapshot);
@@ -187,9 +189,13 @@ bool Decode(std::string_view message, Request* request) {
   request->tag = v[kTagField];
   switch (v[kKindField]) {
     case 0:
-      request->what = Begin{CommitOf(v),  static_cast<Begin::Lock>(v[kLockField]),
-                            v[kAgeField], v[kTimeField],
-                            early,        OtherCommitOf(v)};
+      request->what = Begin{CommitOf(v),
+                            static_cast<Begin::Lock>(v[kLockField]),
+                            v[kAgeField],
+                            v[kTimeField],
+                            early,
+                            OtherCommitOf(v),
+                            v[kOnlyServingField] != 0};
       return v[kLockField] <= static_cast<uint64_t>(Begin::Lock::kIfUnchanged);
     case 1:
       request->what = Read{CommitOf(v), narrow(kFirstField), narrow(kCountField)};

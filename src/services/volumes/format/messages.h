@@ -95,6 +95,8 @@ struct Begin {
   bool early = false;
   // The state of the cache that the program shares with others. See Reply::covers_shared.
   Commit shared = {};
+  // A site that takes no writes answers kUnavailable, because another may have newer commits.
+  bool only_serving_site = false;
 
   friend bool operator==(const Begin&, const Begin&) = default;
 };

@@ -149,6 +149,16 @@ void Channel::SendEnd() {
   if (streams()) Send(End{});
 }
 
+void Channel::StartOver() {
+  Disconnect();
+  pause_.Cancel();
+  rotation_.Restart();
+  refusals_ = silences_ = 0;
+  errors_ = {};
+  token_is_new_ = false;
+  if (needs_stream()) Connect();
+}
+
 void Channel::ChangeIdentity() {
   AbandonAll();
   Disconnect();

@@ -67,6 +67,10 @@ class Channel {
   // Returns whether a sign was due.
   bool ShowLife();
   void SendEnd();
+  // Call it after a change of SessionOptions::endpoints.
+  void StartOver();
+  // Whether a request waits, and a member has failed it.
+  bool fails() const { return rotation_.failures() > 0 && waits(); }
   // From now on the members take it for another session.
   void ChangeIdentity();
 

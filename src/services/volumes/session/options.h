@@ -23,6 +23,7 @@ struct SessionOptions {
   std::string password;
   std::optional<int64_t> at;  // nanoseconds since 1970: only read, and the volume as it was then
   env::Duration max_stale{0};
+  bool only_serving_site = false;                   // see Begin
   env::Duration timeout = env::seconds(30);         // of a request, with all its repetitions
   env::Duration silence = env::milliseconds(1500);  // after this, a member is left for the next
   env::Duration sign_of_life = env::seconds(1);     // of the lock's holder

@@ -150,7 +150,8 @@ void Session::AskForSnapshot() {
       .max_stale_ms = needs_newest_ ? 0 : Millis(options_.max_stale),
       .at_ms = options_.at ? std::max<uint64_t>(Millis(env::Duration(*options_.at)), 1) : 0,
       .early = early_ && lock_request_ == LockRequest::kYes,
-      .shared = shared_.Offer()});
+      .shared = shared_.Offer(),
+      .only_serving_site = options_.only_serving_site});
 }
 
 void Session::OnQueued() {

@@ -88,6 +88,11 @@ class Session final : private Channel::Owner {
     pending_.reset();
     next_id_ = 0;
   }
+  // A request that waits goes on there. The list must not be empty.
+  void SetEndpoints(std::vector<env::Address> endpoints) {
+    options_.endpoints = std::move(endpoints);
+    channel_.StartOver();
+  }
   // Chooses the id of the next Commit now, so that the caller can record it beforehand.
   uint64_t ReserveCommitId() { return next_id_ = NewRandomId(executor_); }
 
@@ -102,6 +107,7 @@ class Session final : private Channel::Owner {
   bool fresh() const;
   bool locked() const { return channel_.holds_lock(); }
   bool reconnects() const { return channel_.reconnects(); }
+  bool fails() const { return channel_.fails(); }
   // Whether BeginWriting waits for another writer, rather than for the cluster.
   bool queued() const { return channel_.queued(); }
   // Whether the next Begin must first settle a commit of unknown outcome.
@@ -160,7 +166,7 @@ class Session final : private Channel::Owner {
   Status Unknown(const Status& why);
 
   env::Executor& executor_;
-  const SessionOptions options_;
+  SessionOptions options_;
   SessionStats stats_;
   Channel channel_;
   BlockCache cache_;  // of the blocks that this session has waited for, or seen change

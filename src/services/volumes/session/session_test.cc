@@ -123,6 +123,16 @@ class Sessions : public ::testing::Test {
   env::sim::Host& host_ = world_.AddHost("host");
 };
 
+TEST_F(Sessions, AWaitingRequestGoesOnAtNewEndpoints) {
+  const Status begun = Run([&](Session::Done done) {
+    session_->SetEndpoints({{"host:3"}});
+    session_->Begin(std::move(done));
+    session_->SetEndpoints({{"host:2"}});
+  });
+  EXPECT_TRUE(begun.ok());
+  EXPECT_THAT(heard_, ElementsAre("bB"));
+}
+
 TEST_F(Sessions, SendsOnlyWhatDiffers) {
   ASSERT_TRUE(Fetch(0).ok());
   const uint64_t before = session_->stats().bytes_sent;

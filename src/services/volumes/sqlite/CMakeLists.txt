@@ -3,7 +3,7 @@ set(failed_check __wrap__ZN5cairn4base11CheckFailedEPKciS2_RKNSt7__cxx1112basic_
 cairn_library(volumes_sqlite
   SOURCES database.cc entry_points.cc host.cc journal.cc link_place.cc local_file.cc participant.cc password_file.cc
     scratch.cc shared_memory.cc vfs.cc waiting_session.cc
-  DEPS cairn_volumes_session cairn_volumes_link cairn_env_guest cairn_tls)
+  DEPS cairn_volumes_session cairn_volumes_link cairn_env_guest cairn_live_file cairn_tls)
 cairn_position_independent(cairn_volumes_sqlite)
 target_compile_options(cairn_volumes_sqlite PRIVATE -O2)  # our dlsym needs a tail call
 target_include_directories(cairn_volumes_sqlite SYSTEM PRIVATE ${SQLITE_INCLUDE})
@@ -16,8 +16,8 @@ set_target_properties(cairn-sqlite PROPERTIES LINKER_LANGUAGE CXX LIBRARY_OUTPUT
   LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 add_dependencies(cairn-sqlite cairn_volumes_sqlite)
 set(archives "")
-foreach(name volumes_session volumes_link volumes_format client_file url values http_client tls env_guest env_posix env
-    base_text base)
+foreach(name volumes_session volumes_link volumes_format live_file client_file url values http_client tls env_guest
+    env_posix env base_text base)
   list(APPEND archives $<TARGET_FILE:cairn_${name}>)
 endforeach()
 # A system without archives gets the shared libraries. Not every release has or needs the last ones.

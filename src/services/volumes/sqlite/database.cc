@@ -532,11 +532,12 @@ int Database::Fail(const Status& error, int otherwise) const {
     code = SQLITE_FULL;
   }
   // The messages of TLS name the flags of a member.
-  const std::string text =
-      absl::StrReplaceAll(error.message(), {{"--trusted-ca-file", "cacert"},
-                                            {"--client-cert-file", "cert"},
-                                            {"--client-key-file", "key"},
-                                            {"--initial-advertise-peer-urls", "endpoints"}});
+  const Status ended = waiting_ != nullptr && IsOutage(error) ? waiting_->EndOfLogin() : OkStatus();
+  const std::string text = absl::StrReplaceAll((ended.ok() ? error : ended).message(),
+                                               {{"--trusted-ca-file", "cacert"},
+                                                {"--client-cert-file", "cert"},
+                                                {"--client-key-file", "key"},
+                                                {"--initial-advertise-peer-urls", "endpoints"}});
   if (otherwise != SQLITE_CANTOPEN) return host_.Log(code, text + " (" + path_ + ")");
   return host_.Refuse(code, text + " (check the link file " + path_ +
                                 " and its members, or write it anew with `cairn volume link`)");

@@ -44,12 +44,9 @@ bool EnvironmentLists(const LinkFile& link) {
   return list != nullptr && ListsAllEndpoints(list, link);
 }
 
-Status FollowClientFile(LinkFile& link) {
+Status FollowClientFile(LinkFile& link, config::ClientFile* followed) {
   PosixFileSystem files;
-  Result<config::ClientFile> file = config::LoadClientFile(files, "", [](const char* name) {
-    const char* const value = std::getenv(name);
-    return std::string(value != nullptr ? value : "");
-  });
+  Result<config::ClientFile> file = config::LoadClientFile(files, "", VariableOfProgram);
   if (!file.ok()) return file.status();
   if (link.cert.empty() && link.user.empty()) {
     if (Status s = config::CheckLoginIsReadable(files, *file); !s.ok()) return s;
@@ -59,6 +56,7 @@ Status FollowClientFile(LinkFile& link) {
     *path = InFolder(RealPath("."), *path);
   Result<LinkFile> whole = WithClientFile(link, *file);
   if (whole.ok()) link = *whole;
+  *followed = *std::move(file);
   return whole.status();
 }
 
@@ -68,10 +66,16 @@ std::string InFolder(const std::string& folder, const std::string& path) {
   return path.empty() || path.starts_with('/') ? path : folder + "/" + path;
 }
 
-Result<std::string> ReadLogin(LinkFile& link, const std::string& link_path) {
+std::string VariableOfProgram(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
+Result<std::string> ReadLogin(LinkFile& link, const std::string& link_path,
+                              config::ClientFile* followed) {
   // The client file is the program's own, so any password may go to its endpoints.
   const bool follows = link.endpoints.empty();
-  if (Status s = follows ? FollowClientFile(link) : OkStatus(); !s.ok()) return s;
+  if (Status s = follows ? FollowClientFile(link, followed) : OkStatus(); !s.ok()) return s;
   const std::string path = InFolder(env::ParentOf(link_path), link.password_file);
   if (path.empty()) return std::string();
   const Result<std::string> lines = ReadBeginning(path);

@@ -24,12 +24,15 @@ std::vector<std::unique_ptr<WaitingSession>>& ParkedSessions() {
   return *parked;
 }
 
-Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const LinkFile& link,
-                                                const std::string& folder) {
+void PrepareOpenSsl() {
 #ifdef CAIRN_OWN_OPENSSL
   // The program may still commit while it exits. And the system's settings may load other libraries.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT | OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
 #endif
+}
+
+Result<std::unique_ptr<env::Network>> TlsOfLink(const env::Env& env, const LinkFile& link,
+                                                const std::string& folder) {
   tls::Settings settings;
   settings.ca_file = InFolder(folder, link.cacert);
   settings.client_cert_file = InFolder(folder, link.cert);
@@ -46,7 +49,9 @@ Result<std::unique_ptr<WaitingSession>> WaitingSession::Take(const std::string& 
   Result<LinkFile> link = ParseLink(text);
   if (!link.ok()) return link.status();
   const std::string folder = env::ParentOf(path);
-  Result<std::string> password = ReadLogin(*link, path);
+  const bool has_login = !link->cert.empty() || !link->user.empty();
+  config::ClientFile followed;
+  Result<std::string> password = ReadLogin(*link, path, &followed);
   if (!password.ok()) return password.status();
   std::string key = folder + '\0' + *password + '\0' + std::string(text);
   // The client file may have changed.
@@ -65,7 +70,12 @@ Result<std::unique_ptr<WaitingSession>> WaitingSession::Take(const std::string& 
   std::unique_ptr<WaitingSession> made(new WaitingSession);
   made->key_ = std::move(key);
   made->link_ = *std::move(link);
-  if (Status s = made->Start(folder, *std::move(password)); !s.ok()) return s;
+  made->folder_ = folder;
+  if (!followed.path.empty()) {
+    made->uses_login_ = !has_login;
+    made->file_.emplace(std::move(followed), VariableOfProgram("HOME"));
+  }
+  if (Status s = made->Start(*std::move(password)); !s.ok()) return s;
   return made;
 }
 
@@ -94,26 +104,50 @@ void WaitingSession::KeepStream() {
     more = loop_.RunTurn(session_->reconnects() ? until : env::Time{}) || session_->reconnects();
 }
 
-Status WaitingSession::Start(const std::string& folder, std::string password) {
+std::vector<env::Address> WaitingSession::Addresses() const {
+  std::vector<env::Address> addresses;
+  for (membership::Url url : link_.endpoints) {
+    if (url.port.empty()) url.host = InFolder(folder_, url.host);
+    addresses.push_back(url.ToAddress());
+  }
+  return addresses;
+}
+
+// The loop runs only while the program waits for the cluster. So after a pause, this comes with the
+// first request.
+void WaitingSession::FollowFile() {
+  if (!file_->IsDue(loop_.env().executor.BootTime(), session_->fails())) return;
+  const std::vector<membership::Url> endpoints = file_->Refresh().file.endpoints;
+  if (std::exchange(link_.endpoints, endpoints) != endpoints) session_->SetEndpoints(Addresses());
+}
+
+Status WaitingSession::Start(std::string password) {
   const env::Env plain = loop_.env();
-  if (std::ranges::any_of(link_.endpoints, &membership::Url::tls)) {
-    auto tls = TlsOfLink(plain, link_, folder);
+  const bool has_tls = std::ranges::any_of(link_.endpoints, &membership::Url::tls);
+  if (has_tls) PrepareOpenSsl();
+  SessionOptions options;
+  if (file_) {
+    const config::ClientFile present = file_->Refresh().file;
+    if (Status s = EndOfLogin(); !s.ok()) return s;
+    link_.endpoints = present.endpoints;
+    options.only_serving_site = client::LiveFile::Renews(present);
+    follow_.Every(env::seconds(1), [this] { FollowFile(); });
+  }
+  if (has_tls) {
+    auto tls = TlsOfLink({plain.executor, file_ ? file_->files() : plain.files, plain.network},
+                         link_, folder_);
     if (!tls.ok()) return tls.status();
     tls_ = *std::move(tls);
   }
-  SessionOptions options;
   options.volume = link_.volume;
-  for (membership::Url url : link_.endpoints) {
-    if (url.port.empty()) url.host = InFolder(folder, url.host);
-    options.endpoints.push_back(url.ToAddress());
-  }
+  options.endpoints = Addresses();
   options.user = link_.user;
   options.password = std::move(password);
   options.at = link_.at;
   options.max_stale = link_.max_stale;
   options.timeout = link_.timeout;
   options.cache_blocks = static_cast<size_t>(link_.cache) / kBlockBytes;
-  options.shared = OpenSharedMemory(options, link_, folder);
+  options.shared = OpenSharedMemory(options, link_, folder_);
   session_.emplace(env::Env{plain.executor, plain.files, tls_ != nullptr ? *tls_ : plain.network},
                    std::move(options));
   return OkStatus();

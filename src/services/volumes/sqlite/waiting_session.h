@@ -7,6 +7,8 @@
 #include <string_view>
 
 #include "src/env/posix/guest_env.h"
+#include "src/env/timer.h"
+#include "src/services/frontend/login/live_file.h"
 #include "src/services/volumes/session/link.h"
 #include "src/services/volumes/session/session.h"
 
@@ -30,6 +32,9 @@ class WaitingSession {
   // For the lock's holder: finds out whether its stream has broken, and briefly waits for a new one.
   void KeepStream();
 
+  // Why the cluster refuses the client file's login, if this session uses that. Otherwise ok.
+  Status EndOfLogin() { return uses_login_ ? file_->state().ended : OkStatus(); }
+
   // Gives `start` a Session::Done, and returns what that gets.
   template <class Start>
   Status Wait(Start start) {
@@ -41,14 +46,20 @@ class WaitingSession {
 
  private:
   WaitingSession() = default;
-  Status Start(const std::string& folder, std::string password);
+  Status Start(std::string password);
+  std::vector<env::Address> Addresses() const;
+  void FollowFile();
 
-  std::string key_;  // all that it was made of
+  std::string key_;     // all that it was made of
+  std::string folder_;  // of the link
   LinkFile link_;
+  std::optional<client::LiveFile> file_;  // if the link follows one
+  bool uses_login_ = false;
   uint32_t forks_ = env::posix::ForkCount();
   env::posix::GuestEnv loop_;
   std::unique_ptr<env::Network> tls_;
   std::optional<Session> session_;
+  env::Timer follow_{loop_.env().executor};
 };
 
 }  // namespace cairn::volumes
