@@ -37,6 +37,7 @@ Result<Offer> SiteJob::Survey() {
   manifest_ = *std::move(chosen);
   if (Status s = *open && site.wanted_backup.empty() ? Load((*open)->backup) : OkStatus(); !s.ok())
     return s;
+  if (ActorOf(view_) == view_.self) ServeLogins();
   if (!manifest_.missing_stores.empty()) {
     return Status(StatusCode::kFailedPrecondition,
                   "that backup lacks " + GapsOf(manifest_) + "; promote with another --backup");
@@ -47,6 +48,14 @@ Result<Offer> SiteJob::Survey() {
                 .planned = *open && (*open)->backup.run == manifest_.id.run,
                 .takeovers = sources_.CountSince(manifest_)},
                sources_.rival()};
+}
+
+void SiteJob::ServeLogins() {
+  for (const Status& outcome : {card_.Write(*cluster_, view_, *repository_, sources_.last()),
+                                card_.CopyRevocations(*cluster_, view_, *repository_, manifest_)}) {
+    if (!outcome.ok() && card_warnings_.Allow(cluster_->Now()))
+      log::Warn("cannot keep the logins in step with the other site", {{"error", outcome}});
+  }
 }
 
 Status SiteJob::CheckLocks() {

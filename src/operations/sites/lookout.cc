@@ -31,19 +31,33 @@ Status Lookout::Pass(backup::Cluster& cluster, backup::MemberJob::Turn& turn) {
   bool clear = !identities.empty();
   for (const uint64_t identity : identities) {
     const Status seen = Look(cluster, *config, identity);
-    if (seen.ok()) return Stop(cluster, *config, identity);
+    if (seen.ok()) {
+      const Status stopped = Stop(cluster, *config, identity);
+      ReadCards(cluster, *view);  // for the last time
+      return stopped;
+    }
     if (seen.code() == StatusCode::kNotFound) continue;
     // The schedule reports a repository that it cannot reach. The credentials may have changed.
     place_.reset();
     clear = false;
   }
-  if (clear) ++looks_;
+  if (clear) {
+    ++looks_;
+    ReadCards(cluster, *view);
+  }
   if (clear && view->site.role == apply::SiteRole::kActive) {
     const env::Duration interval =
         std::min<env::Duration>(env::seconds(config->schedule.every_seconds), kLongestBetweenLooks);
     turn.pause = std::max(began + interval - cluster.Now(), env::Duration(0));
   }
   return OkStatus();
+}
+
+void Lookout::ReadCards(backup::Cluster& cluster, const MemberView& view) {
+  const Status read = cards_.Read(cluster, view, *config_, *place_);
+  // A standby may just be replacing its card.
+  if (!read.ok() && read.code() != StatusCode::kNotFound && warnings_.Allow(cluster.Now()))
+    log::Warn("cannot keep the logins in step with the other site", {{"error", read}});
 }
 
 // NotFound: nobody has taken over.

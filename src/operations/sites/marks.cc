@@ -13,15 +13,10 @@
 namespace cairn::standby {
 namespace {
 
-constexpr char kSitesFolder[] = "sites";
 constexpr uint64_t kMostMarkBytes = 4096;
 // A reader needs the backup on which it stands, and one that it has applied in part. If it fails again
 // and again, it must not keep each backup that it has tried.
 constexpr size_t kLastingPins = 2;
-
-std::string SiteFile(uint64_t site, const std::string& what) {
-  return std::string(kSitesFolder) + "/" + log::Hex(site) + "." + what;
-}
 
 std::string VerdictFile(uint64_t site, NodeId fence) {
   return SiteFile(site, "verdict-" + std::to_string(fence.value));
@@ -63,6 +58,10 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(env::FileSystem& file
   const Result<backup::Access> access = config.PresentAccess(files);
   if (!access.ok()) return access.status();
   return access->Open(files, backup::Repository::Mode::kOpen, std::move(gives_up));
+}
+
+std::string SiteFile(uint64_t site, const std::string& what) {
+  return std::string(kSitesFolder) + "/" + log::Hex(site) + "." + what;
 }
 
 std::string SuccessorFile(uint64_t site) { return SiteFile(site, "successor"); }

@@ -32,6 +32,8 @@ Result<std::unique_ptr<backup::Repository>> OpenRepository(env::FileSystem& file
                                                            const config::BackupConfig& config,
                                                            std::function<bool()> gives_up);
 
+inline constexpr char kSitesFolder[] = "sites";
+std::string SiteFile(uint64_t site, const std::string& what);
 // It exists once another site has taken over from this one.
 std::string SuccessorFile(uint64_t site);
 

@@ -96,6 +96,7 @@ bool SiteJob::TakeView(MemberView view) {
     sources_ = {};
     manifest_ = {};
     pinned_.clear();
+    card_.Forget();
     news = true;
   }
   return news;

@@ -11,8 +11,10 @@
 #include <string>
 #include <utility>
 
+#include "src/env/log_limit.h"
 #include "src/operations/backups/wiring/backup_flags.h"
 #include "src/operations/backups/wiring/member_job.h"
+#include "src/operations/sites/cards.h"
 #include "src/operations/sites/marks.h"
 #include "src/operations/sites/site_member.h"
 #include "src/operations/sites/sources.h"
@@ -67,6 +69,8 @@ class SiteJob {
 
   // ---- The standby, in following.cc
   Result<Offer> Survey();
+  // Its failure must not hold the standby up, so it only logs that.
+  void ServeLogins();
   Status CheckLocks();
   placement::StoreMap MapFor(const backup::Manifest& manifest) const;
   void NoteStores(const placement::StoreMap& map);
@@ -104,6 +108,8 @@ class SiteJob {
   std::unique_ptr<backup::Repository> repository_;
   Sources sources_;
   Stage stage_;
+  CardWriter card_{member_};
+  env::LogLimit card_warnings_;
   backup::Manifest manifest_;
   std::map<NodeId, backup::BackupId> pinned_;  // by reader
   env::Time step_since_, next_pass_, next_scrub_;

@@ -45,8 +45,13 @@ MemberView ViewOf(member::Host& host) {
   for (const membership::Member& member : first.cluster().Members()) {
     if (member.is_witness || std::ranges::count(conf.voters, member.id) == 0) continue;
     view.members[member.id] = member.name.empty() ? log::Hex(member.id.value) : member.name;
+    view.client_urls.insert(view.client_urls.end(), member.client_urls.begin(),
+                            member.client_urls.end());
     if (!host.Reaches(member.id)) view.unreached.push_back(member.id);
   }
+  view.cluster = first.cluster().id();
+  view.trust = store.System(trust::kRecordName);
+  view.unix_seconds = host.executor().UnixNanos() / 1'000'000'000;
   view.has_files = host.stores().Find(objects::kStoreName) != nullptr;
   if (view.site.pauses_mounts()) {
     // Host::stores() may not show the last store yet that was made before the fence.
@@ -107,7 +112,19 @@ Result<FilesView> SiteMember::ReadFilesView(const backup::Cluster& cluster) {
 }
 
 Status SiteMember::Change(const backup::Cluster& cluster, const apply::SiteRecord& next) {
-  const auto propose = [this, entry = apply::SiteCommand(next)](Done<std::string> done) {
+  return ProposeToFirst(cluster, apply::SiteCommand(next));
+}
+
+Status SiteMember::ChangeTrust(const backup::Cluster& cluster, const MemberView& view,
+                               trust::Change change) {
+  std::string entry;
+  command::Encode(command::Kind::kTrust,
+                  codec::Encode(trust::Command{view.cluster, 0, {}, std::move(change)}), &entry);
+  return ProposeToFirst(cluster, entry);
+}
+
+Status SiteMember::ProposeToFirst(const backup::Cluster& cluster, const std::string& entry) {
+  const auto propose = [this, entry](Done<std::string> done) {
     member::StoreHandle(host_, kFirstGroup).Propose(entry, Deadline(), std::move(done));
   };
   return Await<std::string>(cluster, propose).status();

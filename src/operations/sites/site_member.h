@@ -13,6 +13,7 @@
 #include "src/cluster/apply/settings_applier.h"
 #include "src/cluster/member/host.h"
 #include "src/cluster/member/store_handle.h"
+#include "src/cluster/trust/change.h"
 #include "src/objects/ledger/following.h"
 #include "src/operations/backups/transfer/cluster.h"
 #include "src/operations/sites/protocol/machine.h"
@@ -26,6 +27,11 @@ struct MemberView : SiteView {
   Term term;
   uint32_t format = 0;
   bool has_files = false;
+  // For cards.h:
+  ClusterId cluster;
+  std::vector<std::string> client_urls;
+  std::optional<std::string> trust;  // the record, as it is stored
+  int64_t unix_seconds = 0;
   // Only for a plan:
   apply::SettingsRecord settings;
   std::map<std::string, std::string> own_records;  // of members, versions and trust
@@ -55,6 +61,7 @@ class SiteMember {
   Status CheckFilesRemovable(const backup::Cluster& cluster);
   // Aborted: the record has changed since it was read.
   Status Change(const backup::Cluster& cluster, const apply::SiteRecord& next);
+  Status ChangeTrust(const backup::Cluster& cluster, const MemberView& view, trust::Change change);
   Result<std::string> Propose(const backup::Cluster& cluster,
                               const objects::follow::Command& command);
   // As mvcc::Store::Checkpoint, of `files`.
@@ -69,6 +76,7 @@ class SiteMember {
 
   template <class T>
   Result<T> Await(const backup::Cluster& cluster, std::function<void(Done<T>)> work);
+  Status ProposeToFirst(const backup::Cluster& cluster, const std::string& entry);
   member::StoreHandle Files();
   env::Time Deadline() const;
 

@@ -16,6 +16,7 @@
 #include "src/operations/sites/calls.h"
 #include "src/services/frontend/client/options.h"
 #include "src/services/frontend/client/output.h"
+#include "src/services/frontend/login/live_file.h"
 
 namespace cairn::standby {
 namespace {
@@ -189,6 +190,19 @@ Result<uint64_t> ReadSourceIdentity(const std::string& text) {
   return Invalid("--from takes a cluster's identity, as `cairn repository ls` shows it");
 }
 
+// A login goes to the site that takes writes, also if its file once named the other.
+Status CheckIsMeant(const frontend::Invocation& call, const SiteState& state) {
+  const Result<client::Options> options = client::ReadOptions(call);
+  if (!options.ok() || options->file == nullptr || call.Has("endpoints") ||
+      !client::LiveFile::Renews(options->file->state().file) ||
+      state.site.role != SiteRole::kActive || state.site.backup.number == 0)
+    return options.status();
+  return {StatusCode::kFailedPrecondition,
+          "your login has led to " + options->endpoints.front().text +
+              ", which has taken over and serves. Run this on a member of the other site, or give "
+              "--endpoints"};
+}
+
 client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
   const Result<uint64_t> source = ReadSourceIdentity(call.Get("from"));
   if (!source.ok()) return source.status();
@@ -198,6 +212,7 @@ client::Printed FollowSite(SiteClient& site, const frontend::Invocation& call) {
   }
   const Result<SiteState> before = site.Get();
   if (!before.ok()) return before.status();
+  if (Status s = CheckIsMeant(call, *before); !s.ok()) return s;
   if (before->repository.empty() && !call.Has("repository"))
     return Invalid("give the followed site's --repository");
   if (Status s = site.Set(settings); !s.ok()) return s;
@@ -272,7 +287,8 @@ client::Printed PromoteSite(SiteClient& site, const frontend::Invocation& call) 
   if (!state->witness.empty())
     told += "Start the witness " + state->witness + " again, with an empty directory.\n";
   return told +
-         "Point the clients at this cluster, and mount the file systems again.\n"
+         "Point the clients at this cluster, unless they have a `cairn login`, and mount the file "
+         "systems again.\n"
          "`cairn standby follow` on the other site makes that the standby.\n";
 }
 
