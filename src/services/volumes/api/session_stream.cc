@@ -7,6 +7,7 @@
 #include "src/base/fields.h"
 #include "src/base/invalid.h"
 #include "src/base/mutation.h"
+#include "src/cluster/apply/fence.h"
 #include "src/cluster/apply/stats.h"
 #include "src/services/etcd/api/calls/resumed.h"
 #include "src/services/frontend/call_meter.h"
@@ -307,6 +308,8 @@ void SessionStream::AnswerBegin(uint64_t age_ms) {
   const Begin& begin = beginning_->begin;
   mvcc::Store& store = parts().store;
   if (Status s = CheckRights(true, begin.lock != Begin::Lock::kNo); !s.ok()) return FailBegin(s);
+  if (begin.only_serving_site && parts().alarms.IsRaised(alarm::Type::kFenced))
+    return FailBegin(apply::FencedError(parts().alarms));
   const Status had =
       begin.have.revision == 0 ? OkStatus() : FindCommit(store, head(), begin.have).status();
   if (!had.ok() && had.reason() != Reason::kCompacted) return FailBegin(had);
