@@ -172,8 +172,8 @@ class OwnAccount(unittest.TestCase):
 
         self.cairn(self.root, "volume", "create", "shop")
         self.add_user("app", "readwrite", "volume:shop")
-        for link, *flags in (("whole.db", "--user=app:old"), ("bare.db", "--follow-client-file"),
-                             ("own.db", "--follow-client-file", "--user=app:old")):
+        for link, *flags in (("whole.db", "--follow-client-file=false", "--user=app:old"), ("bare.db",),
+                             ("own.db", "--user=app:old")):
             self.cairn(self.root, "volume", "link", "shop", link, *flags)
             self.assertNotIn("root", (self.folder / link).read_text())
             program = {"LD_PRELOAD": str(BINARY.parent / "libcairn-sqlite.so"), "CAIRN_SQLITE_LOG": "1"}

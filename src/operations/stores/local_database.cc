@@ -19,6 +19,7 @@
 #include "src/env/posix/descriptor.h"
 #include "src/env/posix/error.h"
 #include "src/env/posix/file.h"
+#include "src/services/frontend/config/client_file.h"
 #include "src/services/volumes/session/file_controls.h"
 #include "src/services/volumes/session/link.h"
 
@@ -155,6 +156,10 @@ struct FileAccess {
 };
 
 }  // namespace
+
+void LocalDatabase::UseClientFile(const std::string& path) {
+  ::setenv(config::kClientFileVariable, path.c_str(), /*replace=*/1);
+}
 
 LocalDatabase::~LocalDatabase() {
   env::posix::PosixFileSystem files;

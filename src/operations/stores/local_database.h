@@ -23,6 +23,9 @@ class LocalDatabase {
   LocalDatabase& operator=(const LocalDatabase&) = delete;
   ~LocalDatabase();
 
+  // For the library, which opens the new link in this process.
+  static void UseClientFile(const std::string& path);
+
   // Shuts other programs out until this object ends, and plays the journal or the WAL into the file.
   // Do not open the file meanwhile: closing it would drop the lock.
   Status Lock();

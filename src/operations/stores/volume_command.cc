@@ -41,6 +41,17 @@ struct VolumeFlags {
   bool follows = false;     // the link leaves the rest to its program's client file
 };
 
+// Whether a program would reach the volume just as this command does, with only its client file.
+bool ClientFileSuffices(const frontend::Invocation& call, const client::Options& options,
+                        bool names_user) {
+  for (const char* name : {"ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CERT"}) {
+    if (!call.Variable(name).empty()) return false;
+  }
+  return options.file != nullptr && !call.Has("endpoints") && !call.Has("cacert") &&
+         options.verify_server &&
+         (names_user || options.user.empty() || !options.password_file.empty());
+}
+
 Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
   VolumeFlags flags;
   flags.link = call.Get("link");
@@ -403,6 +414,7 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   client::Options of_cluster = options;
   of_cluster.user.clear();
   if (status.ok()) status = volume.WriteLink(database.new_link(), flags, of_cluster);
+  if (call.Has("client-file")) LocalDatabase::UseClientFile(call.Get("client-file"));
   if (status.ok()) status = database.CopyAndCompare();
   if (status.ok()) status = database.Swap();
   if (!status.ok()) return SayOutcome(status);
@@ -416,10 +428,13 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
 
 template <auto Run>
 Result<int> WithVolumeFlags(const frontend::Invocation& call) {
-  const Result<VolumeFlags> flags = ReadVolumeFlags(call);
+  Result<VolumeFlags> flags = ReadVolumeFlags(call);
   if (!flags.ok()) return flags.status();
   const Result<client::Options> options = client::ReadOptions(call);
-  return options.ok() ? Run(call, *flags, *options) : options.status();
+  if (!options.ok()) return options.status();
+  if (!call.Has("follow-client-file"))
+    flags->follows = ClientFileSuffices(call, *options, flags->names_user);
+  return Run(call, *flags, *options);
 }
 
 }  // namespace
@@ -439,7 +454,8 @@ frontend::Command VolumeCommand() {
          {"max-stale", "TIME", "how far reads may lag behind the commits"},
          {"follow-client-file", "",
           "name no endpoints, so that each program takes them from its client file; likewise the "
-          "login, unless you give --user or --cert"}}},
+          "login, unless you give --user or --cert; the default if this command uses a client "
+          "file"}}},
        {"user",
         {{"new-password-file", "FILE",
           "set the user's password; without it, a new user needs a certificate"}}}});
