@@ -71,6 +71,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --jobs        1,000 random local jobs with real programs, each compared with a plain reference
   --kubernetes  kube-apiserver on a sharded store during splits, as a provider, and moved from etcd; needs micromamba
   --library     the ready node saves and sends a state of 1 GiB while commands go on
+  --logins      a mount, a program and a command outlive all machines, their CAs and their site; 3 minutes; as root
   --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   --nfs         Linux's NFS client copies a tree and holds locks while the exporting machine is killed; in qemu
   --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes
@@ -101,6 +102,7 @@ memory        cairn,cairn-load            bench/endurance.py
 --jobs        cairn                       tests/integration/jobs_endurance.py
 --kubernetes  cairn                       tests/integration/sharding_kubernetes.py   awscli etcd-server iproute2 python3-boto3 python3-cryptography python3-jwt
 --library     cairn-large-state           build/release/bench/node/cairn-large-state
+--logins      cairn,cairn-sqlite          tests/integration/logins_endurance.py      curl etcd-client iproute2 openssl sqlite3
 --mount       cairn                       tests/integration/mount_endurance.py       fio make rsync
 --nfs         cairn                       tests/integration/export_endurance.py      iproute2 nfs-ganesha-vfs qemu-system-x86 rsync
 --primary     cairn                       tests/integration/primary_endurance.py

@@ -17,6 +17,7 @@ CALL = re.compile(r'constexpr Call<([\w:<>]+), ([\w:<>]+)> \w+\{ ?"/cairnpb\.([\
 # Those of frontend/permissions.h: the level, and what the handler checks.
 DEPENDING = {"OwnerOrRoot": ("user", "only about the caller; root may name anybody"),
              "WithToken": ("anybody", "with a join token"), "WithCertificate": ("anybody", "with a node's certificate"),
+             "WithKeyOfLogin": ("anybody", "signed with the key of a login"),
              "WithSecretOfLeave": ("anybody", "with the secret that a leaving member has announced")}
 AUDIT = {"OnlyReads": "read", "AlwaysChanges": "change"}
 CONSOLE_CALL = re.compile(r'ConsoleCall \w+\{ ?"([^"]+)", "([^"]*)", [\w:]*Level::k(\w+), audit::Kind::k(\w+)')

@@ -180,6 +180,7 @@ class Year:
         gone = self.members.pop()
         as_its_root = f"cairn user ls --endpoints=https://{self.members[0].address}:2379 {ROOT_FLAGS}"
         assert LOGIN[0] in gone.run(as_its_root)
+        self.admin("cairn settings set ca-auto-replace=false")
         self.admin(f"cairn disk drain {gone.name}; cairn member rm {gone.name} --yes")
         until(lambda: gone.run("systemctl show --value -p ExecMainStatus cairn") == "3\n", "the removed member ends")
         until(lambda: gone.run(f"{as_its_root} 2>&1 | grep -i certificate"), "its certificate opens nothing")

@@ -63,7 +63,8 @@ class Machine:
 
 
 class Member(Machine, AtSite, process_ends.Judged, local_cluster.Member):
-    inherited = {"CAIRN_BACKUP_PLAIN": "true"}
+    # New members get the CAs by hand, from the world's copy.
+    inherited = {"CAIRN_BACKUP_PLAIN": "true", "ETCD_CA_AUTO_REPLACE": "false"}
 
     def __init__(self, site, name, address):
         super().__init__(name, [], f"{address}:2379", f"{address}:2380", site.folder)
