@@ -115,7 +115,7 @@ class Case(S3Case):
 
 
 class ThroughProxy:
-    """The tests for each proxy. `proxy` is a client of it."""
+    """The tests for each proxy. `proxy` is a client of it, and `label` a name of metadata that it passes."""
 
     def test_boto3(self):
         with boto_client(f"https://{self.proxy.address}", self.cluster.key, attempts=1,
@@ -123,8 +123,8 @@ class ThroughProxy:
             for key, data in (("a//b/../c d+%", DATA), ("empty", b""), ("small", DATA[:5000])):
                 self.proxy.put(self.path(key), b"old").ok()
                 boto.head_object(Bucket=self.bucket, Key=key)  # it learns the region
-                boto.put_object(Bucket=self.bucket, Key=key, Body=data, Metadata={"a_b": "c"})
-                self.assertEqual(self.proxy.head(self.path(key)).headers["x-amz-meta-a_b"], "c")
+                boto.put_object(Bucket=self.bucket, Key=key, Body=data, Metadata={self.label: "c"})
+                self.assertEqual(self.proxy.head(self.path(key)).headers[f"x-amz-meta-{self.label}"], "c")
                 self.assertTrue(boto.get_object(Bucket=self.bucket, Key=key)["Body"].read() == data)
                 self.assertTrue(self.s3.read(self.path(key)) == data)
             self.assertEqual(boto.list_objects_v2(Bucket=self.bucket)["KeyCount"], 3)
@@ -166,12 +166,16 @@ class ThroughProxy:
 
 
 class Caddy(ThroughProxy, Case):
+    label = "a-b"  # that of Debian 13 drops headers with an underscore
+
     @classmethod
     def setUpClass(cls):
         cls.proxy = cls.enterClassContext(caddy())
 
 
 class Nginx(ThroughProxy, Case):
+    label = "a_b"
+
     @classmethod
     def setUpClass(cls):
         cls.proxy = cls.enterClassContext(nginx(configuration("Behind nginx")))
