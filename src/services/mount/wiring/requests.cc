@@ -25,6 +25,8 @@ Result<OperatorAnswer> SendToMember(frontend::RootClient& cluster, const Operato
 }  // namespace
 
 Result<Schedule> ParseSchedule(std::string_view keep, std::string_view every) {
+  if (keep.empty())
+    return Invalid("say which snapshots to keep, such as hourly=24,daily=7, or default, or none");
   if (keep == "none") return Schedule();
   Schedule schedule{std::string(keep)};
   if (!schedule.is_default()) {
