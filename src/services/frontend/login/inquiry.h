@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "src/env/time.h"
 #include "src/services/frontend/config/client_file.h"
 #include "src/services/frontend/pki.h"
 
