@@ -60,7 +60,6 @@ class Past(unittest.TestCase):
         cls.enterClassContext(cluster)
         for kind, name in (("store", "shop"), ("volume", "ledger"), ("fs", "home")):
             cluster.ensure_created(kind, name)
-        cls.succeed("fs", "schedule", "home", "--keep=none")
         cls.succeed("fs", "subtree", "home:/bob")
         s3 = cluster.client()
         for bucket in ("plain", "photos"):
@@ -108,12 +107,13 @@ class Past(unittest.TestCase):
                  "the member reads the repository", explain=cluster.logs)
         (folder / "password").write_text("secret")
         password = f"--new-password-file={folder}/password"
-        for command in (*(["add", name, password] for name in ("anna", "bob")),
+        for command in (*(["add", name, password] for name in ("anna", "bob", "app")),
                         ["grant", "anna", "read", "fs:home,root_squash", "bucket:plain", "volume:ledger",
                          "zookeeper:/app", "store:shop"],
                         ["grant", "bob", "read", "fs:home/bob", "fs:home/docs", "store:default//bob/",
                          "bucket:plain/dir/"],
-                        ["close", "--yes", password]):
+                        ["close", "--yes", password],
+                        ["grant", "app", "objects", "bucket:photos/dir/", "--user=root:secret"]):
             done = cluster.change_users(*command)
             assert done.returncode == 0, done
 
@@ -127,7 +127,8 @@ class Past(unittest.TestCase):
         mount = mounts.Mount("home", cls.cluster.folder / "mount", [f"--endpoints={cls.member.endpoint()}"])
         mount.start()
         (mount / "docs").mkdir()
-        for name, mode in (("docs/report", 0o644), ("docs/private", 0o600), ("docs/closed", 0o644), ("bob/a", 0o600)):
+        for name, mode in (("docs/report", 0o644), ("docs/private", 0o600), ("docs/closed", 0o644),
+                           ("docs/replaced", 0o644), ("bob/a", 0o600)):
             (mount / name).write_text("old")
             (mount / name).chmod(mode)
         with open(mount / "docs/sparse", "wb") as file:
@@ -149,6 +150,8 @@ class Past(unittest.TestCase):
         cls.snapshot = now()
         (mount / "docs/report").unlink()
         (mount / "docs/closed").chmod(0o600)
+        (mount / "docs/replaced").unlink()
+        (mount / "docs/replaced").touch(0o600)
         mount.unmount()
 
     def cairn(self, *arguments, user="root"):
@@ -229,22 +232,24 @@ class Past(unittest.TestCase):
     @unittest.skipIf(HINDRANCE, HINDRANCE)
     def test_modes_and_subtrees(self):
         self.expect("old", "", "cat", "fs:home/docs/report", self.saved, user="anna")
-        for name in ("private", "closed"):
+        for name in ("private", "closed", "replaced"):
             self.expect(None, "keeps out the uid 65534", "cat", f"fs:home/docs/{name}", self.saved, user="anna")
         self.expect("old", "", "cat", "fs:home/bob/a", self.saved, user="bob")
         for name in ("fs:home", "fs:home/docs/report"):  # that folder is no subtree
             self.expect(None, "may not read", "ls", name, self.saved, user="bob")
 
     def test_users_get_what_they_may_read_today(self):
-        for user, name in (("bob", "store:default//bob/a"), ("bob", "bucket:plain/dir/gone")):
+        for user, name in (("bob", "store:default//bob/a"), ("bob", "bucket:plain/dir/gone"),
+                           ("app", "bucket:photos/dir/gone")):
             self.expect("old", "", "cat", name, self.saved, user=user)
         self.assertEqual(self.names("store:default//bob", self.saved, user="bob"), ["a"])
+        self.assertEqual(self.names("bucket:photos/dir", self.saved, user="app"), ["a", "gone"])
         wait_for(lambda: self.cairn("ls", "volume:ledger", user="anna").returncode == 0, "anna reads her volume")
         for user, name in (("bob", "store:default//app/a"), ("bob", "store:default"), ("bob", "store:shop"),
                            ("bob", "bucket:plain/denied"), ("bob", "volume:ledger"), ("bob", "zookeeper:/app/a"),
-                           ("anna", "bucket:photos/dir/a"), ("anna", "store:files"), ("anna", "fs:absent")):
+                           ("anna", "bucket:photos/dir/a"), ("anna", "store:files"), ("anna", "fs:absent"),
+                           ("anna", "bucket:plain/denied"), ("app", "bucket:photos/other")):
             self.expect(None, "may not read", "cat", name, self.saved, user=user)
-        self.expect(None, "is not in", "cat", "bucket:plain/denied", self.saved, user="anna")
         self.expect(None, "is not in", "ls", "store:files", self.saved)
 
     def test_a_repository_needs_no_cluster(self):

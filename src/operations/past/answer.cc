@@ -132,8 +132,13 @@ class Inquiry {
     const Result<Backups*> backups = warning_.empty() ? places_.backups() : nullptr;
     if (backups.ok() && *backups == nullptr) return std::vector<Origin>();
     auto moments = backups.ok() ? (*backups)->Moments(name_, back_to_ms) : backups.status();
-    if (moments.ok() || live_ == nullptr) return moments;
-    warning_ = "the backups cannot be read: " + moments.status().message();
+    if (moments.ok()) return moments;
+    // The cause quotes the settings, which only root may see.
+    const std::string why =
+        "the backups cannot be read" +
+        (permit_.root ? ": " + moments.status().message() : "; this command tells root why");
+    if (live_ == nullptr) return Status(moments.status().code(), why);
+    warning_ = why;
     return std::vector<Origin>();
   }
 
@@ -263,6 +268,8 @@ class Inquiry {
         AddNearest({std::make_reverse_iterator(border), moments->rend()}, &nearest);
     if (!all_before.ok() || !all_after.ok())
       return all_before.ok() ? all_after.status() : all_before.status();
+    const bool sees_only_below = !permit_.rights.bytes && name_.path != name_.Prefix();
+    if (sees_only_below && nearest.empty()) return Forbidden(name_);
     std::string text = Quoted(name_.Text());
     if (tried) {
       text += " is not in " + OriginText(*tried);
@@ -282,8 +289,7 @@ class Inquiry {
       text += *all_before && *all_after ? " has it, so list its folder with `cairn ls`"
                                         : " are searched by `cairn ls --versions`";
     }
-    if (!permit_.rights.bytes && name_.path != name_.Prefix())
-      text += "; you may read only what is below this name";
+    if (sees_only_below) text += "; you may read only what is below this name";
     return {StatusCode::kNotFound, warning_.empty() ? text : text + "; " + warning_};
   }
 

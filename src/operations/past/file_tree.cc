@@ -1,6 +1,7 @@
 // A file system. A user gets what a mount with its permission would show in a snapshot. Besides, each
-// inode on the way that still exists must allow it today.
+// inode on the way must allow it today if it still exists, and so must the one that now has its path.
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -35,6 +36,7 @@ struct FoundInode {
   Ino ino;
   mount::Inode inode{};
   mount::Xattrs xattrs{};
+  Ino namesake{};  // has its path and type today; 0: none has, or nobody has looked
 };
 using MaybeInode = Result<std::optional<FoundInode>>;
 
@@ -88,9 +90,12 @@ class SavedFiles final : public Tree {
       if (bytes >= kPageBytes) return ItemPage{std::move(page.items), record.key};
       mount::Entry entry;
       if (!mount::DecodeRecord(record.value, &entry)) return mount::DamagedRecord();
-      const MaybeInode child = Reach(entry.ino);
+      MaybeInode child = Reach(entry.ino);
       if (!child.ok()) return child.status();
       if (!*child) continue;
+      if (!(*child)->xattrs.empty()) {
+        if (Status s = FindNamesake(folder->namesake, record.key, &**child); !s.ok()) return s;
+      }
       Result<Item> item = ItemOf(**child);
       if (!item.ok()) return item.status();
       item->name = record.key;
@@ -163,12 +168,26 @@ class SavedFiles final : public Tree {
     return found;
   }
 
+  bool checks_modes() const {
+    return parts_.today != nullptr && (parts_.user.uid != 0 || right_.squashed);
+  }
+
+  // Editors replace a file's inode, so a later chmod reaches only the new one.
+  Status FindNamesake(Ino folder, std::string_view name, FoundInode* then) const {
+    if (!checks_modes() || folder == Ino()) return OkStatus();
+    mount::Entry entry;
+    const Result<bool> found = ViewOf(*parts_.today, 0).Get(mount::EntryKey(folder, name), &entry);
+    if (found.ok() && *found && entry.type == then->inode.type()) then->namesake = entry.ino;
+    return found.status();
+  }
+
   MaybeInode Resolve() {
     if (Status s = ChooseRight(); !s.ok()) return s;
     const Result<bool> exists = HasState();
     if (!exists.ok()) return exists.status();
     if (!*exists) return std::optional<FoundInode>();
     MaybeInode at = Reach(top_);
+    if (at.ok() && *at) (*at)->namesake = top_;
     const std::string below = parts_.name.path.substr(right_.path.size());
     for (const std::string_view name : Split(below, '/')) {
       if (!at.ok() || !*at) break;
@@ -179,7 +198,10 @@ class SavedFiles final : public Tree {
       const Result<bool> found = view_.Get(mount::EntryKey((*at)->ino, name), &entry);
       if (!found.ok()) return found.status();
       if (!*found) return std::optional<FoundInode>();
+      const Ino folder_today = (*at)->namesake;
       at = Reach(entry.ino);
+      if (!at.ok() || !*at) break;
+      if (Status s = FindNamesake(folder_today, name, &**at); !s.ok()) return s;
     }
     return at;
   }
@@ -193,8 +215,8 @@ class SavedFiles final : public Tree {
   }
 
   Status Check(const FoundInode& then, uint32_t needed) const {
+    if (!checks_modes()) return OkStatus();
     const UnixUser& user = parts_.user;
-    if (parts_.today == nullptr || (user.uid == 0 && !right_.squashed)) return OkStatus();
     const auto mapped = [this](uint32_t id) {
       return id == 0 && right_.squashed ? mount::kNobodyId : id;
     };
@@ -204,9 +226,14 @@ class SavedFiles final : public Tree {
     const auto permits = [&](const FoundInode& each) {
       return mount::IsPermitted(each.inode, each.xattrs, mapped(user.uid), is_in_group, needed);
     };
-    const MaybeInode today = ReadInode(ViewOf(*parts_.today, 0), then.ino);
-    if (!today.ok()) return today.status();
-    if (permits(then) && (!*today || permits(**today))) return OkStatus();
+    bool permitted = permits(then);
+    for (const Ino ino : std::set{then.ino, then.namesake}) {
+      if (ino == Ino()) continue;
+      const MaybeInode today = ReadInode(ViewOf(*parts_.today, 0), ino);
+      if (!today.ok()) return today.status();
+      permitted = permitted && (!*today || permits(**today));
+    }
+    if (permitted) return OkStatus();
     return Forbidden(parts_.name, "its mode or that of a folder above it keeps out the uid " +
                                       std::to_string(mapped(user.uid)));
   }
