@@ -32,7 +32,7 @@ class LiveFileTest : public ::testing::Test {
     fs::create_directories(folder_);
     Write("",
           "# From `cairn login`.\nendpoints: m2,m1\ncacert: client.yml.ca\n"
-          "cert: client.yml.pem\nkey: client.yml.key\n");
+          "cert: client.yml.pem\nkey: client.yml.key\ns3-endpoint: https://m1:9000\n");
     Write(".ca", old_ca_.certificate);
     Write(".pem", first_);
     Write(".key", key_);
