@@ -172,14 +172,21 @@ class OwnAccount(unittest.TestCase):
 
         self.cairn(self.root, "volume", "create", "shop")
         self.add_user("app", "readwrite", "volume:shop")
-        for link, *flags in (("whole.db", "--follow-client-file=false", "--user=app:old"), ("bare.db",),
-                             ("own.db", "--user=app:old")):
+        program = {"LD_PRELOAD": str(BINARY.parent / "libcairn-sqlite.so"), "CAIRN_SQLITE_LOG": "1"}
+        named = f"--client-file={self.root['CAIRN_CLIENT_FILE']}"
+        for link, variables, *flags in (("whole.db", {}, "--follow-client-file=false", "--user=app:old"),
+                                        ("named.db", {}, named, "--user=app:old"), ("bare.db", self.root),
+                                        ("own.db", self.root, "--user=app:old")):
             self.cairn(self.root, "volume", "link", "shop", link, *flags)
-            self.assertNotIn("root", (self.folder / link).read_text())
-            program = {"LD_PRELOAD": str(BINARY.parent / "libcairn-sqlite.so"), "CAIRN_SQLITE_LOG": "1"}
-            done = self.attempt(program | ({} if link == "whole.db" else self.root), "sqlite3", link,
-                                f"create table {link[:-3]}(x)")
+            text = (self.folder / link).read_text()
+            self.assertEqual(("root" in text, "endpoints" in text), (False, not variables), text)
+            done = self.attempt(program | variables, "sqlite3", link, f"create table {link[:-3]}(x)")
             self.assertEqual(done.returncode, 0, done)
+
+        self.cairn(self.root, "volume", "create", "closed", "--closed", "--link=closed.db")
+        self.assertTrue((self.folder / "closed.db.password").exists())
+        done = self.attempt(program | self.log_in("app"), "sqlite3", "closed.db", "create table t(x)")
+        self.assertEqual(done.returncode, 0, done)
 
     def test_others_learn_that_they_may_not_read_roots_key(self):
         self.add_user("fay")

@@ -41,15 +41,17 @@ struct VolumeFlags {
   bool follows = false;     // the link leaves the rest to its program's client file
 };
 
-// Whether a program would reach the volume just as this command does, with only its client file.
+// Whether a program would reach the volume just as this command does, with only its client file. The
+// file of --client-file may name a second cluster, and the program's one may have the same volume.
 bool ClientFileSuffices(const frontend::Invocation& call, const client::Options& options,
                         bool names_user) {
   for (const char* name : {"ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CERT"}) {
     if (!call.Variable(name).empty()) return false;
   }
-  return options.file != nullptr && !call.Has("endpoints") && !call.Has("cacert") &&
-         options.verify_server &&
-         (names_user || options.user.empty() || !options.password_file.empty());
+  const bool file_has_password = !options.password_file.empty() && !call.Has("password-file");
+  return options.file != nullptr && !call.Has("client-file") && !call.Has("endpoints") &&
+         !call.Has("cacert") && options.verify_server &&
+         (names_user || options.user.empty() || file_has_password);
 }
 
 Result<VolumeFlags> ReadVolumeFlags(const frontend::Invocation& call) {
@@ -184,7 +186,8 @@ class VolumeClient {
     if (Status s = env::ReplaceFile(files, path, *text); !s.ok()) return s;
     if (flags.imported.empty())
       frontend::Say("wrote the link file " + path +
-                    (own_file ? ", and its password beside it" : ""));
+                    (own_file ? ", and its password beside it" : "") +
+                    (flags.follows ? "; its program needs a client file" : ""));
     if (own_file && IsFile(options_.password_file)) {
       frontend::Complain("the link file will not follow changes of " +
                              Quoted(options_.password_file) +
@@ -372,8 +375,10 @@ Result<int> AsStore(const frontend::Invocation& call, const VolumeFlags& flags,
     const client::Options& keeper = of_volume.user.empty() ? options : of_volume;
     const Status kept =
         flags.keep_ms == 0 ? OkStatus() : KeepHistory(keeper, made.name(), flags.keep_ms).status();
+    VolumeFlags of_link = flags;
+    of_link.names_user = !of_volume.user.empty();  // no client file has a closed volume's root
     const Status linked =
-        flags.link.empty() ? OkStatus() : volume.WriteLink(flags.link, flags, options);
+        flags.link.empty() ? OkStatus() : volume.WriteLink(flags.link, of_link, options);
     return kept.ok() ? unfinished("link", linked) : unfinished("keep", kept);
   });
 }
@@ -421,8 +426,10 @@ Result<int> ImportFile(const frontend::Invocation& call, const VolumeFlags& flag
   if (database.IsInUse())
     frontend::Complain("a program has just opened the old database; waiting until you stop it", 0);
   while (database.IsInUse()) real.loop().RunTurn(env::milliseconds(100));
+  const bool has_password = !options.user.empty() && (flags.names_user || !flags.follows);
   return SayOutcome(given + " is now a link file of the volume " + name +
-                    (options.user.empty() ? "" : ", with the password of " + options.user) +
+                    (has_password ? ", with the password of " + options.user : "") +
+                    (flags.follows ? ", and its program needs a client file" : "") +
                     "; the old database is " + database.old_file());
 }
 
@@ -454,8 +461,8 @@ frontend::Command VolumeCommand() {
          {"max-stale", "TIME", "how far reads may lag behind the commits"},
          {"follow-client-file", "",
           "name no endpoints, so that each program takes them from its client file; likewise the "
-          "login, unless you give --user or --cert; the default if this command uses a client "
-          "file"}}},
+          "login, unless you give --user or --cert; the default if this command has found a client "
+          "file by itself"}}},
        {"user",
         {{"new-password-file", "FILE",
           "set the user's password; without it, a new user needs a certificate"}}}});
