@@ -124,7 +124,8 @@ def replace_authorities(admin, world):
     """No client may fail. They still trust only the old CA when it ends."""
     member = admin.choose(world.site.members)
     old = keep_files(world, member)
-    admin.cairn("ca", "replace", "--yes", "--wait=60s", passing="has not ended yet")
+    # Nobody uses the logins from earlier steps.
+    admin.cairn("ca", "replace", "--yes", "--clients-wait=2s", "--wait=60s", passing="has not ended yet")
     admin.command("etcdctl", "get", "probe")
     copy_files(AUTHORITY_FILES, member.pki, world.authority.folder)
     world.site.tls.load_verify_locations(world.authority.path("ca.pem"))
