@@ -54,6 +54,8 @@ class Logins(logins.WithSites):
         clients.work()
         old = shutil.copytree(clients.file.parent, self.folder / "old")
         old_pair = next(old.glob("*.key"))
+        spare = re.search(r"the certificate (\w+)", clients.must("login", first.address, "--user=anna:secret",
+                                                                "--client-file=spare.yml"))[1]
         self.follow(second, first, clients)
         self.switch(first, second)
         clients.follow_switch()
@@ -64,7 +66,9 @@ class Logins(logins.WithSites):
         self.assertTrue(first.accepts(2379, old_pair))
 
         self.follow(first, second, clients)
-        [login] = json.loads(cairn(second, "cert", "ls", "--json"))["certificates"]
+        self.assertIn("revoked only here", first.run("cairn", "cert", "rm", spare, "--yes").stdout)
+        [login] = [each for each in json.loads(cairn(second, "cert", "ls", "--json"))["certificates"]
+                   if each["id"] != spare]
         cairn(second, "cert", "rm", login["id"], "--yes")
         wait_for(lambda: not first.accepts(2379, old_pair), "the other site refuses it too")
         self.assertIn("was revoked", clients.run("user", "status", "--command-timeout=1s").stdout)

@@ -55,14 +55,17 @@ Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::D
 // ---- cairn invite
 
 // After `cairn member rm`, the next step is often an invitation. Scripts read only its token.
-Status AwaitUnasked(RootClient& cluster) {
+Printed InviteAfterUnasked(RootClient& cluster, const Terms& terms) {
   constexpr env::Duration kTimeout = std::chrono::minutes(3);
   const Teller tell = [](const std::string& line) { frontend::Complain(line, 0); };
+  Printed token = cluster.Ask(kInviteCall, terms);
+  if (token.status().code() != StatusCode::kFailedPrecondition) return token;
   const auto status = cluster.Ask(kTrustStatusCall);
-  if (!status.ok() || status->unasked == 0 || status->phase == Phase::kSettled)
-    return status.status();
-  tell("waiting until the cluster has replaced its CAs, after the removal of a member");
-  return AwaitSettled(cluster, *status, kTimeout, tell).status();
+  if (!status.ok() || status->unasked == 0) return token;
+  if (status->phase != Phase::kSettled)
+    tell("waiting until the cluster has replaced its CAs, after the removal of a member");
+  const Status settled = AwaitSettled(cluster, *status, kTimeout, tell).status();
+  return settled.ok() ? cluster.Ask(kInviteCall, terms) : Printed(settled);
 }
 
 Printed Create(RootClient& cluster, const Invocation& call) {
@@ -73,8 +76,7 @@ Printed Create(RootClient& cluster, const Invocation& call) {
     return Invalid("--ttl must be from 1s to 24h");
   if (call.Has("address") && !IsHost(terms.address))
     return Invalid(Quoted(terms.address) + " is not the host name or IP address of a machine");
-  if (Status s = AwaitUnasked(cluster); !s.ok()) return s;
-  const Result<std::string> token = cluster.Ask(kInviteCall, terms);
+  const Printed token = InviteAfterUnasked(cluster, terms);
   return token.ok() ? "cairn join " + *token + "\n" : token;
 }
 
@@ -207,6 +209,8 @@ std::string AdviceAfter(const TrustStatus& status, const trust::Names& certified
   text += "- Whoever had the old keys could act as root, so check these.\n  Members: " +
           Listed(status.members) +
           "\n  Users with the role root: " + Listed(status.administrators) + "\n";
+  if (!status.renewing.empty())
+    text += "  Logins, which outlast the CAs (`cairn cert ls`): " + Listed(status.renewing) + "\n";
   if (status.exposed.empty()) return text;
   return text + "- Run this command again, because " + Listed(status.exposed) +
          " got the new keys before being removed.\n";

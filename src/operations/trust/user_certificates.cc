@@ -162,11 +162,11 @@ Reply<frontend::Empty> RevokeCertificate(Parts& parts, const Incoming<kRevokeCal
     co_return Status(StatusCode::kNotFound, "there is no such certificate; see `cairn cert ls`");
   const Result<trust::Record> revoked = co_await parts.Submit(revoke, call.caller);
   if (!revoked.ok()) co_return revoked.status();
-  // No backup carries it to the other site any more.
-  if (revoked->logins.contains(revoke.key) && parts.RoleOfSite() >= apply::SiteRole::kHandingOver) {
+  // Only the backups of the site that takes writes carry it to the others.
+  if (revoked->logins.contains(revoke.key) && parts.RoleOfSite() > apply::SiteRole::kActive) {
     co_return Status(StatusCode::kFailedPrecondition,
-                     "it is revoked only here, because this site has stopped its writes; repeat "
-                     "this at the site that takes over");
+                     "it is revoked only here, because this site takes no writes; repeat this at "
+                     "the site that serves, or that takes over");
   }
   co_return frontend::Empty();
 }
