@@ -42,6 +42,8 @@ bool HasRecordBelow(objects::CatalogRecords& records, mvcc::Store& store,
 jobspb::Trouble AdmitToJobs(objects::Preconditions& preconditions) {
   if (preconditions.Identify() != catalogpb::OK) return KeyIsGone();
   if (preconditions.MayUseJobs()) return {};
+  if (!preconditions.access_key.own_policies().empty())
+    return TroubleOf(jobspb::Trouble::DENIED, "a key with a policy may not use jobs; make another");
   if (preconditions.access_key.has_policy()) {
     return TroubleOf(jobspb::Trouble::DENIED,
                      "a temporary key with a policy may not use jobs; ask for one without");
