@@ -223,6 +223,7 @@ Status Attempt(const Declaration& all, client::BlockingClient& cluster, const Ap
                Progress* progress) {
   const Result<Facts> facts = ReadFacts(all, cluster);
   if (!facts.ok()) return facts.status();
+  if (Status s = progress->began ? OkStatus() : CheckNamesakes(all, *facts); !s.ok()) return s;
   const Result<Plan> plan = MakePlan(all, *facts, options.login);
   if (!plan.ok()) return plan.status();
   for (const std::string& warning : plan->warnings) frontend::Complain(warning, 0);

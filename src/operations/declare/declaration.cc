@@ -64,9 +64,10 @@ class FileReader : private YamlReader {
   }
 
   Status Read(std::string_view text) {
-    const Fields top =
-        FieldsOf(Parse(text),
-                 "settings closed roles users stores volumes file-systems webhooks buckets keys");
+    const Fields top = FieldsOf(Parse(text),
+                                "settings closed merge-users roles users stores volumes "
+                                "file-systems webhooks buckets keys");
+    if (Bool(top["merge-users"]) == false) all_.merges_users = false;
     if (const Item* settings = top["settings"]) ReadSettings(*settings);
     if (const Item* closed = top["closed"]) ReadClosed(*closed);
     for (const Item& item : Entries(top["roles"])) ReadRole(item);

@@ -105,6 +105,7 @@ struct Declaration {
   std::vector<Bucket> buckets;
   std::vector<Key> keys;
   DefaultKey default_key = DefaultKey::kUnmentioned;
+  bool merges_users = true;  // see CheckNamesakes
 
   bool mentions_keys() const { return !keys.empty() || default_key != DefaultKey::kUnmentioned; }
 };

@@ -90,6 +90,11 @@ struct Login {
 // An error names the line that does not fit the cluster.
 Result<Plan> MakePlan(const Declaration& all, const Facts& facts, const Login& login);
 
+// Names from another system may belong to somebody else here, and both would get the permissions of
+// both. So without `merges_users`, each user and role must be missing or just as declared, and no
+// key may change its user. That need not hold once a run has begun.
+Status CheckNamesakes(const Declaration& all, const Facts& facts);
+
 // The first that lacks a leader or its declared quota, or null.
 const Store* FirstNotServing(const cairnpb::StoreList& list, const std::vector<Store>& stores);
 

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <utility>
+
 #include "src/cluster/placement/limits.h"
 #include "src/cluster/placement/store_map.h"
 #include "src/objects/catalog/default_key.h"
@@ -297,6 +299,30 @@ TEST_F(ApplyPlanTest, AShardedStoreNeedsRoomForItsShard) {
   Declare("stores: {last: {sharded: true}}");
   EXPECT_THAT(Refusal(), HasSubstr("a cluster has at most"));
   EXPECT_EQ(MakePlan(all_, facts_, login_).status().code(), StatusCode::kOutOfRange);
+}
+
+TEST_F(ApplyPlanTest, WithoutMergingANamesakeMustBeJustAsDeclared) {
+  HaveShop();
+  const Facts same = facts_;
+  const auto refusal = [&] { return CheckNamesakes(all_, std::exchange(facts_, same)).message(); };
+  facts_.users.roles_of_user["anna"] = {"root"};
+  EXPECT_EQ(refusal(), "");
+
+  Declare(std::string(kShop) + "merge-users: false");
+  EXPECT_EQ(refusal(), "");
+  facts_ = {};
+  EXPECT_EQ(refusal(), "");
+  facts_.users.roles_of_user["anna"].emplace_back("root");
+  EXPECT_THAT(refusal(), HasSubstr(R"(a different user "anna".)"));
+  facts_.users.roles_of_user["anna"].clear();
+  EXPECT_THAT(refusal(), HasSubstr(R"(a different user "anna".)"));
+  facts_.users.permissions_of_role["user:anna"].swap(facts_.users.permissions_of_role["readers"]);
+  facts_.objects.keys[0].clear_user();
+  EXPECT_THAT(refusal(), HasSubstr(R"(role "readers", user "anna" and key "gallery".)"));
+  all_.roles.at(0).name = "renamed";
+  EXPECT_THAT(refusal(), HasSubstr(R"(must declare the role "readers")"));
+  all_.users.clear();
+  EXPECT_THAT(refusal(), HasSubstr(R"(must declare the user "anna")"));
 }
 
 TEST_F(ApplyPlanTest, APublicAccessBlockWinsOverAPublicPolicy) {

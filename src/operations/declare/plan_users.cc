@@ -1,8 +1,10 @@
 // Plans the closing of the cluster, roles, users and their permissions.
+#include <map>
 #include <set>
 #include <utility>
 
 #include "proto/etcd/rpc.pb.h"
+#include "src/cluster/monitor/words.h"
 #include "src/operations/declare/plan.h"
 #include "src/operations/users/limits.h"
 #include "src/operations/users/right.h"
@@ -17,6 +19,47 @@ std::set<std::string_view> NamesOf(const std::vector<Thing>& things) {
   std::set<std::string_view> names;
   for (const Thing& thing : things) names.insert(thing.name);
   return names;
+}
+
+std::set<std::string> PermissionFields(const std::vector<auth::Permission>& permissions) {
+  std::set<std::string> fields;
+  for (const auth::Permission& each : permissions) fields.insert(users::PermissionField(each));
+  return fields;
+}
+
+bool RoleDiffers(const UserFacts& facts, const std::string& role, const Role& wanted) {
+  const auto found = facts.permissions_of_role.find(role);
+  return found != facts.permissions_of_role.end() &&
+         PermissionFields(found->second) != PermissionFields(wanted.permissions);
+}
+
+bool UserDiffers(const UserFacts& facts, const User& wanted) {
+  const auto found = facts.roles_of_user.find(wanted.name);
+  if (found == facts.roles_of_user.end()) return false;
+  const std::string own = users::OwnRole(wanted.name);
+  std::set<std::string> roles(wanted.roles.begin(), wanted.roles.end());
+  if (!wanted.permissions.empty()) roles.insert(own);
+  return roles != std::set<std::string>(found->second.begin(), found->second.end()) ||
+         RoleDiffers(facts, own, wanted);
+}
+
+// Otherwise a name that was changed in only one place would still reach its namesake.
+Status CheckSelfContained(const Declaration& all) {
+  const auto undeclared = [](const Named& thing, const char* kind, const std::string& name) {
+    return Conflict(
+        thing, "with `merge-users: false`, the file must declare the " + (kind + Quoted(name)));
+  };
+  const std::set<std::string_view> role_names = NamesOf(all.roles), user_names = NamesOf(all.users);
+  for (const User& user : all.users) {
+    for (const std::string& role : user.roles) {
+      if (!role_names.contains(role)) return undeclared(user, "role ", role);
+    }
+  }
+  for (const Key& key : all.keys) {
+    const std::string& user = key.key.user();
+    if (!user.empty() && !user_names.contains(user)) return undeclared(key, "user ", user);
+  }
+  return OkStatus();
 }
 
 class UsersPlanner {
@@ -90,9 +133,7 @@ class UsersPlanner {
   }
 
   void PlanPermissions(const Role& wanted, const std::string& role) {
-    std::set<std::string> present;
-    for (const auth::Permission& each : PermissionsOf(role))
-      present.insert(users::PermissionField(each));
+    const std::set<std::string> present = PermissionFields(PermissionsOf(role));
     for (const auth::Permission& each : wanted.permissions) {
       const std::string field = users::PermissionField(each);
       if (present.contains(field)) continue;
@@ -175,6 +216,32 @@ class UsersPlanner {
 
 Status PlanUsers(const Declaration& all, const UserFacts& facts, const Login& login, Plan* plan) {
   return UsersPlanner(all, facts, login, plan).Run();
+}
+
+Status CheckNamesakes(const Declaration& all, const Facts& facts) {
+  if (all.merges_users) return OkStatus();
+  const Named* first = nullptr;
+  std::vector<std::string> taken;
+  const auto note = [&](const char* kind, const Named& thing) {
+    if (first == nullptr) first = &thing;
+    taken.push_back(kind + Quoted(thing.name));
+  };
+  for (const Role& role : all.roles) {
+    if (RoleDiffers(facts.users, role.name, role)) note("role ", role);
+  }
+  for (const User& user : all.users) {
+    if (UserDiffers(facts.users, user)) note("user ", user);
+  }
+  std::map<std::string_view, std::string_view> user_of_key;
+  for (const catalogpb::AccessKey& key : facts.objects.keys) user_of_key[key.name()] = key.user();
+  for (const Key& key : all.keys) {
+    const auto found = user_of_key.find(key.name);
+    if (found != user_of_key.end() && found->second != key.key.user()) note("key ", key);
+  }
+  if (first == nullptr) return CheckSelfContained(all);
+  return Conflict(*first, "the cluster has a different " + monitor::Listed(taken) +
+                              ". Choose other names, or remove those that exist. To merge them, or "
+                              "to go on with an interrupted run, delete `merge-users: false`");
 }
 
 }  // namespace cairn::declare
