@@ -79,8 +79,8 @@ def fill(s3):
         s3.put(path, b"a").ok()
 
 
-def move_users(cluster, export):
-    """Closes the cluster. Returns what the import has printed, and a function that applies its file once more."""
+def translate_users(cluster, export):
+    """Closes the cluster. Returns what the import has printed, and a function that applies its file."""
     folder, password = cluster.folder / "users", cluster.folder / "password"
     password.write_text("secret")
     closed = cluster.change_users("close", "--yes", f"--new-password-file={password}", "--user=root:secret")
@@ -88,11 +88,10 @@ def move_users(cluster, export):
     moved = run_with_key(cluster, "import-s3", "users", str(export), str(folder), f"--root-user={ROOT}")
     assert moved.returncode == 0, moved.stderr
 
-    def apply():
+    def apply(status=0):
         applied = cluster.cairn("apply", str(folder / "users.yml"), "--user=root:secret")
-        assert applied.returncode == 0, applied.stderr
-        return applied.stdout
-    apply()
+        assert applied.returncode == status, applied.stderr
+        return applied.stdout + applied.stderr
     return moved.stdout + moved.stderr, apply
 
 
@@ -110,7 +109,7 @@ OBJECT_CALLS = {
     "PutObjectLegalHold": ("PUT", {"legal-hold": ""}, "<LegalHold><Status>OFF</Status></LegalHold>"),
     "CreateMultipartUpload": ("POST", {"uploads": ""}), "ListParts": ("GET", NO_UPLOAD),
     "AbortMultipartUpload": ("DELETE", NO_UPLOAD), "DeleteObjectVersion": ("DELETE", {"versionId": "null"}),
-    "DeleteObject": ("DELETE",)}
+    "PutTaggedObject": ("PUT", {}, "a", {"x-amz-tagging": "k=v"}), "DeleteObject": ("DELETE",)}
 BUCKET_CALLS = {
     "HeadBucket": ("HEAD",), "ListObjects": ("GET", {"list-type": 2}), "ListVersions": ("GET", {"versions": ""}),
     "ListAnna": ("GET", {"prefix": "home/anna/"}), "ListUploads": ("GET", {"uploads": ""}),
@@ -123,7 +122,21 @@ BUCKET_CALLS = {
     "DeleteBucketPolicy": ("DELETE", {"policy": ""}), "DeleteBucket": ("DELETE",)}
 NEW_BUCKET_CALLS = {"CreateBucket": ("PUT",),
                     "CreateLockedBucket": ("PUT", {}, "", {"x-amz-bucket-object-lock-enabled": "true"})}
-CALLS = [*(f"{call} {path}" for path in OBJECTS for call in OBJECT_CALLS),
+
+
+def copy_part(s3, root, path):
+    upload = root.begin("uploads/a")
+    answer = s3.copy(path, "uploads/a", query={"uploadId": upload, "partNumber": 1})
+    root.delete("uploads/a", query={"uploadId": upload}).ok()
+    return answer
+
+
+# Other ways to reach an object.
+DETOURS = {
+    "GetByLink": lambda s3, _, path: s3.send(s3.presign("GET", path)), "UploadPartCopy": copy_part,
+    "PostObject": lambda s3, _, path: s3.send(s3.form(path.split("/")[0], {"key": path.split("/", 1)[1]})),
+    "DeleteObjects": lambda s3, _, path: s3.delete_keys(path.split("/")[0], path.split("/", 1)[1:])}
+CALLS = [*(f"{call} {path}" for path in OBJECTS for call in (*OBJECT_CALLS, *DETOURS)),
          *(f"{call} {bucket}" for bucket in BUCKETS for call in BUCKET_CALLS),
          *(f"ListBuckets {bucket}" for bucket in BUCKETS), *(f"{call} logs-new" for call in NEW_BUCKET_CALLS),
          "GetMissing uploads/none"]
@@ -139,12 +152,15 @@ def is_allowed(s3, root, call):
         return s3.request(method, path, data, query, headers)
     if name == "ListBuckets":
         return path in s3.get("").all("Buckets/Bucket/Name")
-    answer = send(*{**OBJECT_CALLS, **BUCKET_CALLS, **NEW_BUCKET_CALLS, "GetMissing": ("GET",)}[name])
+    answer = (DETOURS[name](s3, root, path) if name in DETOURS else
+              send(*{**OBJECT_CALLS, **BUCKET_CALLS, **NEW_BUCKET_CALLS, "GetMissing": ("GET",)}[name]))
     assert answer.status < 500, f"{call}: {answer}"
     if answer.status >= 400 and not s3.tls:
         s3.close()  # MinIO may close the connection without saying so
-    if answer.status < 300 and re.fullmatch("DeleteObject(Version)?", name):
+    if answer.status == 403 or b"<Code>AccessDenied</Code>" in answer.body:
+        return False
+    if answer.status < 300 and re.fullmatch("DeleteObject(Version|s)?", name):
         root.put(path, b"a").ok()
     if answer.status < 300 and name in NEW_BUCKET_CALLS:
         root.delete(path).ok()
-    return answer.status != 403
+    return True

@@ -9,7 +9,7 @@ import zipfile
 
 from cluster import run_cairn
 from minio_users import (ACCOUNTS, BUILT_IN, DISABLED, EXPIRING, GROUPS, POLICIES, USERS, allow, fill, is_allowed,
-                         key_of, move_users, policy)
+                         key_of, policy, translate_users)
 from s3_cluster import STEADY_MS, S3Cluster
 
 # The calls of each key that MinIO allows, and some that it refuses.
@@ -67,7 +67,18 @@ class ImportUsers(unittest.TestCase):
         cluster = self.enterContext(S3Cluster(1, election_ms=STEADY_MS, extra=["--bcrypt-cost=4"]))
         root = cluster.client()
         fill(root)
-        told, apply = move_users(cluster, write_export(cluster.folder / "export.zip"))
+        told, apply = translate_users(cluster, write_export(cluster.folder / "export.zip"))
+
+        def as_root(*words):
+            done = cluster.change_users(*words, "--user=root:secret")
+            self.assertEqual(done.returncode, 0, done.stderr)
+        # One would get MinIO's permissions, and one would give its own to MinIO's keys.
+        as_root("add", "dropper", f"--new-password-file={cluster.folder / 'password'}")
+        as_root("grant", "role:staff", "readwrite", "bucket:private")
+        self.assertRegex(apply(status=1), 'a different role "staff" and user "dropper".*Nothing was changed')
+        for name in ("dropper", "role:staff"):
+            as_root("rm", name, "--yes")
+        apply()
         for text in ('"gone" is left out', '"gone-copy" is left out', '"app-ending" is left out', "disabled group",
                      "DateLessThan aws:CurrentTime", "admin:*", "uid=ida"):
             self.assertIn(text, told)
@@ -84,6 +95,9 @@ class ImportUsers(unittest.TestCase):
         temporary = cluster.client(key=viewer.send(viewer.sts(Policy=json.dumps(policy(allow("*", "*")))))
                                    .temporary_key())
         self.assertEqual([temporary.get(path).status for path in ("private/a", "private")], [200, 403])
+        self.assertIn(b"a key with a policy may not use jobs", viewer.get("_cairn/jobs").body)
+        # The user itself may list, so the key's secret must be no login.
+        self.assertEqual(cluster.cairn("key", "create", "wider", f"--user=viewer:{viewer.key.secret}").returncode, 1)
         self.assertRegex(cluster.cairn("user", "ls", "--user=root:secret").stdout,
                          r"\napp +- +objects bucket:uploads *\n")
         self.assertRegex(cluster.cairn("key", "ls", "--user=root:secret").stdout,

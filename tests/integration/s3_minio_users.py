@@ -12,7 +12,7 @@ import sys
 
 from cluster import PATIENCE_S
 from minio_users import (ACCOUNTS, CALLS, DISABLED, EXPIRING, GROUPS, POLICIES, USERS, fill, is_allowed, key_of,
-                         move_users)
+                         translate_users)
 from s3_client import Client
 from s3_cluster import STEADY_MS, S3Cluster
 from s3_imports import run_with_key
@@ -76,7 +76,9 @@ def compare_users(program, mc_program):
         assert done.returncode == 0, done.stdout + done.stderr
         listed = cluster.cairn("bucket", "ls").stdout
         assert re.findall(r"^(\S+) .* 200(?:\.0)? MiB$", listed, re.M) == ["uploads"], listed
-        print(done.stderr + move_users(cluster, cluster.folder / "old-iam-info.zip")[0])
+        told, apply = translate_users(cluster, cluster.folder / "old-iam-info.zip")
+        print(done.stderr + told)
+        apply()
         before, after = allowed_calls(source), allowed_calls(cluster.client())
 
     assert after <= before, f"only Cairn allows {sorted(after - before)}"

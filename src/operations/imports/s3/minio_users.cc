@@ -32,7 +32,8 @@ constexpr const char* kHeadOfUsersFile =
     "#\n"
     "# A key's policy narrows the permissions of its user to what MinIO allowed. So a further "
     "key,\n"
-    "# or a further user with one of these roles, may do more: see docs/operating/migration.md.\n";
+    "# or a further user with one of these roles, may do more: see docs/operating/migration.md.\n"
+    "merge-users: false\n";
 
 // Each file maps names to objects.
 struct MinioExport {
