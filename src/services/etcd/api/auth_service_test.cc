@@ -137,6 +137,9 @@ TEST_F(AuthServiceTest, AUserCompactsOnlyWithAllKeys) {
   const std::string zero(1, '\0');
   AddRole("all-keys", zero, zero, root_);
   ASSERT_TRUE(GrantRole("ann", "all-keys", root_).ok());
+  compaction.set_physical(true);
+  EXPECT_EQ(compact(), kDenied);
+  compaction.set_physical(false);
   EXPECT_EQ(compact(), StatusCode::kOk);
   EXPECT_EQ(compact(), StatusCode::kOutOfRange) << "it is compacted already";
   ASSERT_TRUE(RevokeRole("ann", "all-keys", root_).ok());

@@ -330,6 +330,7 @@ void KvService::FetchAndAnswerTxn(std::string_view message, const CallerPtr& cal
 //
 // A user who may read and delete all keys may give up their history too, as Kubernetes' API server
 // does. A guard passes only root, so that user's compaction goes without one, like a member's.
+// A physical one rewrites the store's files, so it is for root, like Defragment.
 void KvService::Compact(const http::CallInfo& info, std::string_view message,
                         http::UnaryCall call) {
   const std::optional<command::Compaction> request = command::DecodeCompaction(message);
@@ -344,7 +345,8 @@ void KvService::Compact(const http::CallInfo& info, std::string_view message,
         Conditions checked = conditions;
         if (const Status as_root = callers_.MayAdminister(checked.caller); !as_root.ok()) {
           const DeleteRangeRequest everything{auth::kOpenEnd, auth::kOpenEnd, /*prev_kv=*/true};
-          if (!checked.fence.key.empty() || !callers_.MayDo(checked.caller, everything).ok())
+          if (physical || !checked.fence.key.empty() ||
+              !callers_.MayDo(checked.caller, everything).ok())
             return held.Fail(as_root);
           checked.caller = nullptr;
         }
