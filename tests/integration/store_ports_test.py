@@ -2,6 +2,7 @@
 """A store's port is part of its record, and `cairn migrate` fills a store of a running cluster. migrate_kubernetes.py
 does the same with a real API server."""
 
+import contextlib
 import json
 import shutil
 import socket
@@ -139,6 +140,7 @@ class Migration(Case):
         cluster.wait_shown(rf"(?s)of 1\S* GiB.*Port +{port}.*\nm1 .*\nm2 .*\nm3 ", "store", "status", "k8s")
         self.check_user(door, before["revision"])
         self.refused("has had writes", "k8s")
+        self.check_early_write()
 
         (holder,) = [each["member"] for each in self.store("k8s")["listeners"] if each["state"] == "open"]
         next(member for member in cluster.members if member.name == holder).kill()
@@ -154,6 +156,22 @@ class Migration(Case):
                 run_cairn("migrate", f"--from={self.etcd.client_url()}", "--freeze", environment=PATIENT)
                 return running.wait_for_end() == 0 or "has had writes" in running.lines[-1]
         wait_for(ended_well, "the store is filled", explain=self.cluster.logs)
+
+    def check_early_write(self):
+        """The write comes so late that the members' figures seldom show it. It may come first, or after the filling."""
+        member, early = self.cluster.members[0], {"cairn-store": "early"}
+
+        def call(path, **request):
+            with contextlib.suppress(OSError):
+                return member.post(f"/v3/kv/{path}", {"key": encoded("early"), **request}, early)
+        self.cluster.ensure_created("store", "early")
+        wait_for(lambda: call("range"), "the store serves")
+        with Lines([BINARY, *self.arguments("early")], PATIENT) as running:
+            running.wait_for(lambda lines: any(line.startswith(("sending", "cairn: ")) for line in lines), "it sends")
+            acknowledged = call("put", value=encoded("kept"))
+            running.wait_for_end()
+        if acknowledged:
+            self.assertIn("kvs", wait_for(lambda: call("range"), "the store serves"), running.lines)
 
     def check_user(self, door, revision):
         cluster = self.cluster
@@ -174,6 +192,7 @@ class Migration(Case):
         self.assertIn("permission denied", told("part", "compact", str(revision)))
         self.assertIn("permission denied", told("api", "compact", "1", on=cluster.members[0]))
         self.assertIn("permission denied", told("api", "defrag"))
+        self.assertIn("permission denied", told("api", "compact", "--physical", str(revision)))
         self.assertRegex(told("api", "compact", str(revision)), "compacted revision|has been compacted")
         (written,) = door.post("/v3/kv/range", {"key": encoded("compact_rev_key")})["kvs"]
         self.assertEqual(int(written["create_revision"]), revision + 1, "no revision is skipped")

@@ -14,6 +14,7 @@
 #include "src/operations/common/call_as_root.h"
 #include "src/operations/members/applicants.h"
 #include "src/operations/members/member_changes.h"
+#include "src/services/etcd/restore/freezer.h"
 #include "src/services/frontend/call_table.h"
 #include "src/services/router/etcd_front_end.h"
 
@@ -78,8 +79,8 @@ class MembersService final : public frontend::Running {
   }
 
   Outcome InStore(Request request, env::Time deadline) {
-    const bool leads = request.verb == Verb::kLead;
-    if (!leads && request.verb != Verb::kDisarm)
+    const bool leads = request.verb == Verb::kLead, seals = request.verb == Verb::kSeal;
+    if (!leads && !seals && request.verb != Verb::kDisarm)
       co_return Invalid("this member is too old for that");
     const Result<const membership::Cluster*> fresh = co_await changes_.CatchUp(deadline);
     if (!fresh.ok()) co_return fresh.status();
@@ -88,6 +89,8 @@ class MembersService final : public frontend::Running {
       co_return Status(StatusCode::kNotFound,
                        "there is no store " + Quoted(request.store) + "; see `cairn store ls`");
     }
+    if (seals && (record == nullptr || record->kind != placement::kEtcdKind))
+      co_return Invalid(Quoted(request.store) + " is not a plain named store");
     if (!leads && record != nullptr && record->kind == placement::kShardedKind)
       co_return Status(StatusCode::kUnimplemented,
                        "a sharded store is disarmed through its own API");
@@ -97,9 +100,10 @@ class MembersService final : public frontend::Running {
       co_return Status(StatusCode::kUnavailable,
                        "the store has no leader; see `cairn store status`");
     }
+    const auto next_command = seals ? NextToSeal : NextToDisarm;
     Outcome work = next != host_.self() ? PassOn(next, request, deadline)
                    : leads              ? HandOver(group, request.member.id, deadline)
-                                        : Disarm(group, deadline);
+                                        : ProposeUntilDone(group, next_command, deadline);
     co_return co_await work;
   }
 
@@ -145,12 +149,10 @@ class MembersService final : public frontend::Running {
     co_return co_await done;
   }
 
-  Outcome Disarm(GroupId group, env::Time deadline) {
+  // `next_command` sees the newest state, and returns an empty one when there is no more to do.
+  Outcome ProposeUntilDone(GroupId group, Result<std::string> (*next_command)(member::StoreCopy&),
+                           env::Time deadline) {
     const member::StoreHandle store(host_, group);
-    const auto next_command = [](member::StoreCopy& copy) {
-      const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(copy.alarms());
-      return alarms.empty() ? std::string() : alarm::DisarmCommand(alarms.front());
-    };
     for (Answer answer;; answer.changed = true) {
       env::Future<Result<std::string>> read, proposed;
       store.Read(deadline, next_command, read.Setter());
@@ -161,6 +163,23 @@ class MembersService final : public frontend::Running {
       const Result<std::string> applied = co_await proposed;
       if (!applied.ok()) co_return applied.status();
     }
+  }
+
+  static Result<std::string> NextToDisarm(member::StoreCopy& copy) {
+    const std::vector<alarm::Alarm> alarms = apply::AlarmsToDisarm(copy.alarms());
+    return alarms.empty() ? std::string() : alarm::DisarmCommand(alarms.front());
+  }
+
+  // A store without keys changes only by a put, and NOSPACE refuses each that follows it in the log.
+  // So a state with that alarm has every write that the store will acknowledge.
+  static Result<std::string> NextToSeal(member::StoreCopy& copy) {
+    const alarm::Alarm seal{alarm::Type::kNoSpace, etcd::restore::kFreezer};
+    const bool sealed = copy.alarms().IsRaised(seal);
+    if (copy.store().revision() <= 1) return sealed ? std::string() : alarm::RaiseCommand(seal);
+    if (sealed) return alarm::DisarmCommand(seal);
+    return Status(StatusCode::kFailedPrecondition,
+                  "a client has just written to the store " + copy.name() +
+                      ", which keeps that write; stop the client, and name a new store");
   }
 
   // Meanwhile the others use the address that this member announces when it dials them.

@@ -25,14 +25,27 @@ struct Who {
 void Fields(auto& io, Is<Who> auto& v) { io(codec::Fixed(v.id), v.name, v.peer_urls, v.learner); }
 
 // Only kFind takes a name for a member. So a repeated change cannot hit a successor of that name.
-enum class Verb : uint8_t { kFind, kAdd, kRemove, kReplace, kPromote, kUpdate, kLead, kDisarm };
+//
+// kSeal is for Stores/Fill. It succeeds only if a plain store has never had a write, and refuses them
+// from now on, until a kDisarm. A store that has had one goes on as before.
+enum class Verb : uint8_t {
+  kFind,
+  kAdd,
+  kRemove,
+  kReplace,
+  kPromote,
+  kUpdate,
+  kLead,
+  kDisarm,
+  kSeal
+};
 
 struct Request {
   Verb verb = Verb::kFind;
   // kFind: a name or a hexadecimal id, in `name`. kAdd: all but the id. kReplace: the old member's id,
   // and the rest for the new one. kUpdate: the id and the new URLs. Otherwise only the id.
   Who member = {};
-  std::string store = {};  // for kLead and kDisarm
+  std::string store = {};  // for kLead, kDisarm and kSeal
   uint8_t hops = 0;        // how many members have passed it on
 };
 void Fields(auto& io, Is<Request> auto& v) {
@@ -54,7 +67,7 @@ void Fields(auto& io, Is<Answer> auto& v) {
 
 inline audit::Details DescribeChange(const Request& asked, const Answer* answer) {
   constexpr auto kVerbs = std::to_array<std::string_view>(
-      {"find", "add", "rm", "replace", "promote", "update", "lead", "disarm"});
+      {"find", "add", "rm", "replace", "promote", "update", "lead", "disarm", "seal"});
   const auto index = static_cast<size_t>(asked.verb);
   JsonObject json;
   json.Text("verb", index < kVerbs.size() ? kVerbs[index] : "other");

@@ -13,6 +13,7 @@
 #include "src/env/routine.h"
 #include "src/objects/node/removal.h"
 #include "src/objects/node/store_kind.h"
+#include "src/operations/members/protocol.h"
 #include "src/operations/offline/skipping.h"
 #include "src/operations/stores/balancer.h"
 #include "src/operations/stores/refusals.h"
@@ -46,6 +47,7 @@ class Service final : public StoresService {
       : executor_(host.executor()),
         host_(host),
         etcd_(etcd),
+        calls_(calls),
         status_(status),
         options_(options),
         seeder_(host.env(), options.groups_folder, options.files),
@@ -276,7 +278,6 @@ class Service final : public StoresService {
 
   Change Fill(const ChangeCall& call) {
     if (call.request.upload() == 0) co_return Invalid("a snapshot must be uploaded first");
-    const env::Time figures_due = executor_.Now() + kLatestFigures;
     const Result<StoreRecord> empty = co_await FindFillable(call.request);
     if (!empty.ok()) co_return DropUpload(call, empty.status());
     member::NewStore store{.name = empty->name, .replaces = empty->group};
@@ -285,19 +286,28 @@ class Service final : public StoresService {
     const Result<Seeder::Seed> seed = co_await BuildSeed(store, call);
     if (!seed.ok()) co_return seed.status();
 
-    // A client may have written to the store meanwhile, or so shortly before that no figure showed it.
-    if (executor_.Now() < figures_due)
-      co_await env::Sleep(executor_, figures_due - executor_.Now());
     StoreRequest request = call.request;
     request.set_own_users(seed->users);
     const Result<StoreRecord> still = co_await FindFillable(request);
-    if (!still.ok() || call.cancelled()) {
+    Status sealed = call.cancelled() ? ClientHasLeft() : still.status();
+    if (sealed.ok()) sealed = co_await Seal(store.name);
+    if (!sealed.ok()) {
       seeder_.Remove(seed->number);
-      co_return still.ok() ? ClientHasLeft() : still.status();
+      co_return sealed;
     }
     store.seed = seed->number;
     const Result<StoreRecord> filled = co_await Plant(store);
     co_return AnswerToCreate(filled, seed->users, "a store is filled from etcd");
+  }
+
+  // The figures are a moment old, and the old group takes writes until each of its members has heard of
+  // the new one. A failure leaves the seal, because this or another Fill may still rely on it.
+  env::Routine<Status> Seal(const std::string& name) {
+    const members::Request request{members::Verb::kSeal, {}, name};
+    const env::Future<Result<members::Answer>> asked =
+        calls_.Ask(members::kChangeCall, request, Deadline());
+    const Result<members::Answer> answer = co_await asked;
+    co_return answer.ok() ? answer->refusal : answer.status();
   }
 
   // The group begins on this member alone, and then moves to its place.
@@ -485,6 +495,7 @@ class Service final : public StoresService {
   env::Executor& executor_;
   member::Host& host_;
   router::EtcdFrontEnd& etcd_;
+  const frontend::CallTable& calls_;
   status::StatusService& status_;
   const Options options_;
   Seeder seeder_;
