@@ -54,8 +54,9 @@ class Logins(logins.WithSites):
         clients.work()
         old = shutil.copytree(clients.file.parent, self.folder / "old")
         old_pair = next(old.glob("*.key"))
-        spare = re.search(r"the certificate (\w+)", clients.must("login", first.address, "--user=anna:secret",
-                                                                "--client-file=spare.yml"))[1]
+        said = clients.must("login", first.address, "--user=anna:secret", "--client-file=spare.yml",
+                            f"--cacert={first.pki}/ca.pem")
+        spare = re.search(r"the certificate (\w+)", said)[1]
         self.follow(second, first, clients)
         self.switch(first, second)
         clients.follow_switch()
