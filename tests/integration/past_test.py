@@ -71,7 +71,8 @@ class Past(unittest.TestCase):
                 cluster.put(key, "old")
             for path in ("/app/a", "/app/closed"):
                 tree.create(path, b"old", makepath=True)
-            for path in ("plain/dir/large", "plain/dir/gone", "plain/denied", "photos/dir/a", "photos/dir/gone"):
+            for path in ("plain/dir/large", "plain/dir/gone", "plain/denied", "photos/dir/a", "photos/dir/gone",
+                         "photos/page/gone"):
                 s3.put(path, LARGE if path.endswith("large") else b"old").ok()
             database.executescript("CREATE TABLE t(v); INSERT INTO t VALUES ('old')")
             mount = None if HINDRANCE else cls.write_files()
@@ -87,7 +88,7 @@ class Past(unittest.TestCase):
         cluster.etcdctl("compact", str(revision))
         for path in ("plain/dir/large", "plain/dir/later", "photos/dir/a"):
             s3.put(path, b"new").ok()
-        for path in ("plain/dir/gone", "photos/dir/gone"):
+        for path in ("plain/dir/gone", "photos/dir/gone", "photos/page/gone"):
             s3.delete(path).ok()
         database.execute("UPDATE t SET v = 'new'")
         cls.changed = now()
@@ -113,7 +114,8 @@ class Past(unittest.TestCase):
                         ["grant", "bob", "read", "fs:home/bob", "fs:home/docs", "store:default//bob/",
                          "bucket:plain/dir/"],
                         ["close", "--yes", password],
-                        ["grant", "app", "objects", "bucket:photos/dir/", "--user=root:secret"]):
+                        ["grant", "app", "objects", "bucket:photos/dir/", "bucket:photos/page/",
+                         "--user=root:secret"]):
             done = cluster.change_users(*command)
             assert done.returncode == 0, done
 
@@ -184,6 +186,7 @@ class Past(unittest.TestCase):
         self.expect(None, "as old as 2001-01-01T00:00:00Z; the nearest with it: ", "cat", "store:default//app/a",
                     "--at=2001-01-01T00:00Z")
         self.expect(None, "has no history, snapshot or backup as old", "ls", "store:shop", "--at=1d")
+        self.expect(None, 'the cluster has no "store:shpo" today', "cat", "store:shpo/a", self.saved)
         for wrong in (["cat", "app"], ["cat", "store:shop/a", "--at=soon"], ["cat", "store:shop/a", "--at=2200-01-01"],
                       ["cp", "store:shop/a", "store:shop/b"]):
             self.assertEqual(self.cairn(*wrong).returncode, 2, wrong)
@@ -250,7 +253,7 @@ class Past(unittest.TestCase):
                            ("anna", "bucket:photos/dir/a"), ("anna", "store:files"), ("anna", "fs:absent"),
                            ("anna", "bucket:plain/denied"), ("app", "bucket:photos/other")):
             self.expect(None, "may not read", "cat", name, self.saved, user=user)
-        self.expect(None, "is not in", "ls", "store:files", self.saved)
+        self.expect(None, "the cluster has no", "ls", "store:files", self.saved)
 
     def test_a_repository_needs_no_cluster(self):
         flags = [*self.repository, self.saved, f"--endpoints=127.0.0.1:{free_ports(1)[0]}"]
@@ -277,6 +280,16 @@ class Past(unittest.TestCase):
         browser.choose("Restore", within="#past tr:last-child")
         browser.choose("Restore", within="dialog")
         self.expect("old", "", "cat", f"store:default//page/{MARKUP}")
+
+    def test_an_application_restores_its_object_in_the_page(self):
+        browser = self.enterContext(Browser())
+        browser.open(f"{self.member.client_url()}/#/past/all/bucket:photos/page/gone")
+        browser.wait_for_text("#login", "Log in")
+        browser.press(f"app{TAB}secret{ENTER}")
+        browser.choose("Restore", within="#past tr:last-child")
+        browser.wait_for_text("dialog", "uploaded again")
+        browser.choose("Restore", within="dialog")
+        self.expect("old", "", "cat", "bucket:photos/page/gone")
 
 
 class History(unittest.TestCase):

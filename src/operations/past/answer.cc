@@ -280,6 +280,8 @@ class Inquiry {
     }
     if (!nearest.empty()) {
       text += "; the nearest with it: " + Join(nearest, " and ");
+    } else if (places_.running != nullptr && permit_.groups.empty()) {
+      text += "; the cluster has no " + Quoted(Name{name_.kind, name_.thing}.Text()) + " today";
     } else if (moments->empty()) {
       text += "; check the name, and see docs/using/past.md#how-far-back";
     } else {

@@ -104,6 +104,9 @@ Result<std::vector<Origin>> Backups::Moments(const Name& name, int64_t at_ms) {
   failed_ = true;
   const Result<backup::Contents> contents = repository_->List();
   if (!contents.ok()) return contents.status();
+  // A folder that is gone lists as empty, and only opening it again would tell.
+  if (contents->empty() && !summaries_.empty())
+    return Status(StatusCode::kFailedPrecondition, "the repository is now empty; is it mounted?");
   std::erase_if(summaries_, [&](const auto& each) { return !contents->contains(each.first); });
   std::vector<Origin> moments;
   for (const auto& [id, stages] : *contents) {

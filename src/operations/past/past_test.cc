@@ -249,6 +249,15 @@ TEST_F(PastBackups, AUserGetsNothingOfAnEarlierStoreOfThatName) {
   EXPECT_THAT(Cat("store:home/a", 0, {false, {false, true}, {5}}), HasSubstr("may not read"));
 }
 
+TEST_F(PastBackups, ARepositoryThatVanishesIsNotTakenForAWrongName) {
+  Save("etcd", {{"a", "first"}});
+  const Session session = Begin();
+  const Name name = *Name::Parse("store:home/a");
+  ASSERT_TRUE(session.Find(name, 0).ok());
+  files_.clear();
+  EXPECT_THAT(session.Find(name, 0).status().message(), HasSubstr("is it mounted?"));
+}
+
 TEST_F(PastBackups, VersionsGoOnAcrossPages) {
   for (int number = 0; number < 20; ++number) Save("etcd", {{"a", number < 3 ? "old" : "new"}});
   const auto versions = Begin().Versions(*Name::Parse("store:home/a"), 0);
