@@ -49,7 +49,7 @@ bool ChangesSettings(const catalogpb::Write& write) {
 
 bool AsksForSettings(const catalogpb::Read& read) {
   return read.has_get_bucket() || read.has_get_policy() || read.has_get_setting() ||
-         read.has_get_access_key();
+         read.has_get_access_key() || read.events().rules();
 }
 
 // For an access key, the outcome only tells whether the caller's id and serial are right.
