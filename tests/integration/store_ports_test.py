@@ -197,6 +197,11 @@ class Migration(Case):
         (written,) = door.post("/v3/kv/range", {"key": encoded("compact_rev_key")})["kvs"]
         self.assertEqual(int(written["create_revision"]), revision + 1, "no revision is skipped")
 
+        self.create("wide", port := free_ports(1)[0], "--sharded")
+        cluster.change_users("grant", "api", "readwrite", "store:wide").check_returncode()
+        wait_for(lambda: "compacted" in told("api", "compact", "1", on=self.door(port)), "it compacts all shards")
+        self.assertIn("permission denied", told("api", "compact", "--physical", "1", on=self.door(port)))
+
 
 if __name__ == "__main__":
     unittest.main()

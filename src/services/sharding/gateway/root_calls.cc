@@ -105,15 +105,18 @@ class RootCall final : public CallJob {
         clients_deadline_(info.deadline),
         inner_(context.executor, context.root) {}
 
-  // The root finds out who calls. The gateway needs to know that only for the keys of leases.
+  // The root finds out who calls. The gateway needs to know that only for the keys of leases, and
+  // for a physical compaction, which the root gets as a plain one.
   void Take(const http::CallInfo& info) {
-    Start(info, path_ == kRevokePath || path_ == kTimeToLivePath || path_ == kLeasesPath);
+    Start(info,
+          path_ == kRevokePath || path_ == kTimeToLivePath || path_ == kLeasesPath || physical());
   }
 
  private:
   int64_t lease() const { return NumberField(message(), 1); }
   // The second field of Compact and of LeaseTimeToLive.
   bool flag() const { return NumberField(message(), 2) != 0; }
+  bool physical() const { return path_ == kCompactPath && flag(); }
 
   void Try() override {
     run_.emplace(Run()).Start(Guard([this] {
@@ -122,6 +125,7 @@ class RootCall final : public CallJob {
   }
 
   env::Routine<Status> Run() {
+    if (physical() && identity().limited) co_return etcd::EtcdError(Reason::kPermissionDenied);
     int64_t revision = 0;
     std::string sizes;
     if (path_ != kMemberListPath) {
@@ -139,9 +143,8 @@ class RootCall final : public CallJob {
     if (call().cancelled()) co_return CallHasEnded();
 
     // Only the shards have versions to remove.
-    const bool physical = path_ == kCompactPath && flag();
     const env::Future<Result<std::string>> asked;
-    inner_.Start(origin_, path_, physical ? Without(message(), kPhysicalField) : message(),
+    inner_.Start(origin_, path_, physical() ? Without(message(), kPhysicalField) : message(),
                  asked.Setter());
     const Result<std::string> reply = co_await asked;
     if (!reply.ok()) co_return reply.status();
@@ -156,7 +159,7 @@ class RootCall final : public CallJob {
 
     if (path_ == kTimeToLivePath && flag() && NumberField(*reply, 4) != 0)
       co_return co_await AppendLeaseKeys();
-    if (!physical && path_ != kDefragmentPath) co_return OkStatus();
+    if (!physical() && path_ != kDefragmentPath) co_return OkStatus();
     const env::Time until = std::min(clients_deadline_, Time() + kRemovalTimeout);
     const Round removal = AskShards(context(), {kRemoveHiddenCall, nullptr, until});
     const Result<ShardAnswers> removed = co_await removal;
