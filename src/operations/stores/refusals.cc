@@ -47,8 +47,8 @@ Status CheckFillable(const cairnpb::Store& store, const cairnpb::StoreRequest& r
   if (!store.has_leader()) return refusal("has no leader; see `cairn store status " + name + "`");
   if (store.revision() > 1) {
     return refusal("has had writes, up to revision " + std::to_string(store.revision()) +
-                   ". If an earlier `cairn migrate` has filled it, and etcd is still frozen, all "
-                   "is done. Otherwise name a new store");
+                   "; name a new store. Only if it has the revision and the keys of a frozen etcd, "
+                   "an earlier `cairn migrate` has filled it");
   }
   if (store.has_quota_bytes() && request.data_bytes() >= store.quota_bytes()) {
     return refusal("has a quota of " + monitor::Size(store.quota_bytes()) + ", but etcd holds " +
