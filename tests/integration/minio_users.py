@@ -50,7 +50,7 @@ POLICIES = {
                           Condition={"DateGreaterThan": {"aws:CurrentTime": ["2020-01-01T00:00:00Z"]}}),
                     deny("GetObject", "uploads/secret/*",
                          Condition={"DateLessThan": {"aws:CurrentTime": ["2020-01-01T00:00:00Z"]}})),
-    "maker": policy(allow("CreateBucket DeleteBucket", "logs-*"))}
+    "maker": policy(allow("CreateBucket DeleteBucket", "logs-*"), allow("ListAllMyBuckets", "*"))}
 # The policies of each.
 USERS = {"app": "usual", "owner": "whole", "careful": "whole,no-secrets,keep-versions", "anna": "", "bert": "usual",
          "viewer": "readonly", "dropper": "writeonly", "admin": "consoleAdmin", "auditor": "patterns",
@@ -139,7 +139,7 @@ DETOURS = {
 CALLS = [*(f"{call} {path}" for path in OBJECTS for call in (*OBJECT_CALLS, *DETOURS)),
          *(f"{call} {bucket}" for bucket in BUCKETS for call in BUCKET_CALLS),
          *(f"ListBuckets {bucket}" for bucket in BUCKETS), *(f"{call} logs-new" for call in NEW_BUCKET_CALLS),
-         "GetMissing uploads/none"]
+         "ListBuckets any", "GetMissing uploads/none"]
 
 
 def is_allowed(s3, root, call):
@@ -151,13 +151,14 @@ def is_allowed(s3, root, call):
         headers = {"content-md5": b64(hashlib.md5(data).digest()), **(headers or {})}
         return s3.request(method, path, data, query, headers)
     if name == "ListBuckets":
-        return path in s3.get("").all("Buckets/Bucket/Name")
+        listed = s3.get("")
+        return listed.status == 200 and path in ("any", *listed.all("Buckets/Bucket/Name"))
     answer = (DETOURS[name](s3, root, path) if name in DETOURS else
               send(*{**OBJECT_CALLS, **BUCKET_CALLS, **NEW_BUCKET_CALLS, "GetMissing": ("GET",)}[name]))
     assert answer.status < 500, f"{call}: {answer}"
     if answer.status >= 400 and not s3.tls:
         s3.close()  # MinIO may close the connection without saying so
-    if answer.status == 403 or b"<Code>AccessDenied</Code>" in answer.body:
+    if answer.status == 403 or (answer.status == 200 and b"<Error>" in answer.body):
         return False
     if answer.status < 300 and re.fullmatch("DeleteObject(Version|s)?", name):
         root.put(path, b"a").ok()

@@ -26,17 +26,18 @@ EXPECTED = {
     "bert": ("GetObject shared/home/bert/a, PutObject uploads/a", "ListAnna shared, GetObject uploads/secret/a"),
     "viewer": ("GetObject private/a, GetMissing uploads/none, ListBuckets private",
                "ListObjects private, PutObject private/a"),
-    "dropper": ("PutObject private/a", "GetObject private/a, DeleteObject private/a, ListBuckets private"),
+    "dropper": ("PutObject private/a", "GetObject private/a, DeleteObjects private/a, ListBuckets any"),
     "admin": ("CreateLockedBucket logs-new", ""),
     "auditor": ("ListObjects logs-a, GetObject uploads/a.jpg", "GetObject uploads/a, ListObjects private"),
     "local": ("GetObject uploads/a", "GetObject private/a"),
-    "builder": ("CreateBucket logs-new", "CreateLockedBucket logs-new, DeleteBucket private, GetObject logs-a/a"),
+    "builder": ("CreateBucket logs-new, ListBuckets any",
+                "CreateLockedBucket logs-new, DeleteBucket private, GetObject logs-a/a"),
     "root": ("GetObject uploads/a", "GetObject private/a"),
     "app-copy": ("PutObject uploads/a", "PutObjectTagging uploads/a"),
     "app-narrow": ("GetObject uploads/a", "PutObject uploads/a, PutObjectTagging uploads/a, GetObject private/a"),
     "owner-narrow": ("PutObject uploads/a", "PutBucketVersioning uploads"),
     "top-copy": ("PutBucketTagging private", ""), "top-narrow": ("GetObject uploads/a", "GetObject private/a"),
-    **dict.fromkeys(("idle", "paused", "gone", "gone-copy", "app-off"), ("", "GetObject uploads/a"))}
+    **dict.fromkeys(("idle", "paused", "gone", "gone-copy", "app-off"), ("", "GetObject uploads/a, ListBuckets any"))}
 
 
 def write_export(path):

@@ -22,9 +22,11 @@ from s3_tools import QUIET
 # Each matches "KEY CALL PATH" of calls that only MinIO allows. No call may be allowed only by Cairn.
 EXCEPTIONS = {
     r"app-ending .*": "a key that would expire is left out",
-    r"timed (PutObject|CopyObject|CreateMultipartUpload) uploads/.*": "an Allow with a condition on dates is left out",
-    r"timed (GetObject|GetObjectVersion) uploads/secret/a": "a Deny with a condition on dates always applies",
+    r"timed (Put(Tagged)?Object|PostObject|CopyObject|CreateMultipartUpload|UploadPartCopy) uploads/.*":
+        "an Allow with a condition on dates is left out",
+    r"timed (GetObject|GetObjectVersion|GetByLink) uploads/secret/a": "a Deny with a condition on dates always applies",
     r"auditor GetBucket-policy logs-a": "to read a bucket's policy needs readwrite",
+    r"builder ListBuckets (?!any).*": "a key sees only the buckets that it may list or locate",
 }
 
 

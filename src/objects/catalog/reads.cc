@@ -101,6 +101,14 @@ class CatalogRead {
           [&store = store_, bucket = preconditions_.bucket.id(), next = 0,
            reply = reply_]() mutable { return MarkSomeLost(store, bucket, &next, reply); });
     }
+    // As at MinIO, a key that sees no bucket needs an action of its own for the empty list.
+    if (listing_ != nullptr && read_.has_list_buckets() &&
+        !preconditions_.OwnPoliciesAllow(Action::ListBucket, "", "", {}, kListAllBuckets)) {
+      listing_->Then([reply = reply_]() -> Result<bool> {
+        if (reply->buckets().empty()) reply->set_outcome(catalogpb::ACCESS_DENIED);
+        return false;
+      });
+    }
     return Unfinished{std::move(listing_), {}};
   }
 

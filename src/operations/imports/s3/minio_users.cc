@@ -206,7 +206,9 @@ class UsersTranslator {
       names.merge(AttachedTo(group, all_.of_groups));
       if (roles_.contains(group)) roles.push_back(group);
     }
-    const UserPolicy policy = Merged(names, name);
+    UserPolicy policy = Merged(names, name);
+    // Even without permissions, a key could list buckets and use those that are public.
+    if (policy.statements.empty()) policy.needs_statements = true;
     if (const std::string fault = policy.needs_statements ? FaultOfPolicy(policy) : "";
         !fault.empty())
       return LeaveOut("user", name, fault);

@@ -32,7 +32,8 @@ enum class Need : uint8_t {
   // To read a setting is no reason to give a user the bucket. So these two only want a permission.
   kAnyIfGiven,
   kWholeIfGiven,
-  kOnlyDenied,  // MinIO asks only whether this action is denied
+  kOnlyDenied,   // MinIO asks only whether this action is denied
+  kOnlyAllowed,  // a Deny of it takes nothing from other actions
 };
 
 struct ActionRule {
@@ -64,6 +65,7 @@ constexpr auto kBucketRules = std::to_array<ActionRule>({
     {"ListBucket", Need::kList, "ListBucket ListBucketVersions"},
     {"ListBucketVersions", Need::kList},
     {"ListBucketMultipartUploads", Need::kList},
+    {"ListAllMyBuckets", Need::kOnlyAllowed},
     {"ListenBucketNotification", Need::kNothing},
     {"GetBucketLocation", Need::kAnyIfGiven},
     {"GetBucketVersioning", Need::kAnyIfGiven},
@@ -114,7 +116,7 @@ constexpr auto kActionGroups = std::to_array<ActionGroup>({
 
 // They come with other actions, or have no effect at MinIO either.
 constexpr std::string_view kImpliedActions =
-    "s3:ListAllMyBuckets s3:HeadBucket s3:GetObjectVersion s3:GetObjectVersionTagging "
+    "s3:HeadBucket s3:GetObjectVersion s3:GetObjectVersionTagging "
     "s3:PutObjectVersionTagging s3:DeleteObjectVersionTagging sts:AssumeRole";
 
 // Both stores find the same value for these in a request.
@@ -234,7 +236,7 @@ class StatementTranslator {
   }
 
   bool Names(const ActionRule& rule) const {
-    if (rule.need == Need::kOnlyDenied && !denies_) return false;
+    if (rule.need == (denies_ ? Need::kOnlyAllowed : Need::kOnlyDenied)) return false;
     const std::string action = "s3:" + std::string(rule.asked);
     const auto matches = [&action](const std::string& pattern) {
       return objects::MatchesPattern(pattern, action) ||
@@ -247,7 +249,7 @@ class StatementTranslator {
 
   bool NamesAll(const ActionGroup& group) const {
     return std::ranges::all_of(group.rules, [this](const ActionRule& rule) {
-      return rule.need == Need::kOnlyDenied || Names(rule);
+      return rule.need == Need::kOnlyDenied || rule.need == Need::kOnlyAllowed || Names(rule);
     });
   }
 
@@ -267,6 +269,8 @@ class StatementTranslator {
   }
 
   void NameForeignActions() {
+    if (actions_.contains("s3:ListAllMyBuckets"))
+      result_.losses.insert("a key sees only the names of buckets that it may list or locate");
     for (const std::string& pattern : actions_) {
       bool known = std::ranges::count(Split(kImpliedActions, ' '), pattern) > 0;
       for (const ActionGroup& group : kActionGroups) {
@@ -373,7 +377,7 @@ class StatementTranslator {
         permissions.Add(place.empty() ? place : place + LiteralPart(prefix), Level::kRead);
     } else if (need == Need::kWhole && place == BucketOfPlace(place)) {
       permissions.Add(place, Level::kReadWrite);
-    } else if (need != Need::kNothing) {
+    } else if (need != Need::kNothing && need != Need::kOnlyAllowed) {
       wishes_.push_back({need, BucketOfPlace(place)});
     }
   }
