@@ -39,6 +39,7 @@ class Life(logins.WithSites):
             members.append(self.joined(name, members[-1]))
             self.await_stores(members)
             old = members.pop(0)
+            old.process.usual_statuses = (0, 3)  # a removed member ends by itself
             if name != "m6":
                 leave = ("cairn", "leave", "--yes", f"--prefix={old.prefix}")
                 wait_for(lambda: old.run(*leave, **logins.WITHOUT_LOGIN).returncode == 0, f"{old.name} has left")
