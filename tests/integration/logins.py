@@ -61,6 +61,12 @@ class Clients:
         self.test.assertEqual(done.returncode, 0, done)
         return done.stdout
 
+    def log_in_again(self, member: Machine) -> str:
+        """Returns the id of a second login, which nobody uses."""
+        said = self.must("login", member.address, "--user=anna:secret", "--client-file=spare.yml",
+                         f"--cacert={member.pki}/ca.pem")
+        return re.search(r"the certificate (\w+)", said)[1]
+
     def sql(self, statements: str) -> str:
         """The last statement prints one line."""
         print(f"{statements};", file=self.program.stdin)

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 import logins
-from cluster import wait_for
+from cluster import BINARY, PATIENCE_S, wait_for
 from logins import Clients, cairn
 
 
@@ -26,6 +26,7 @@ class Logins(logins.WithSites):
         cairn(m1, "settings", "set", "certificate-lifetime=2160h")
         wait_for(lambda: clients.must("user", "status") and clients.text_of("cert") != first, "it is renewed")
 
+        clients.log_in_again(m1)  # so the replacement waits
         m2 = self.invited("m2", m1)
         listed = m1.must("etcdctl", "--command-timeout=60s", "member", "list")
         its_id = re.search(rf"(?m)^(\w+), .*//{m2.address}:", listed)[1]
@@ -33,7 +34,12 @@ class Logins(logins.WithSites):
         wait_for(lambda: re.search("removed from|member not found", m1.run(*remove).stdout), "m2 is removed")
         wait_for(lambda: json.loads(cairn(m1, "ca", "status", "--json"))["replacements"] == 1, "a replacement begins",
                  explain=lambda: cairn(m1, "ca", "status"))
-        self.assertIn("cairn1_", cairn(m1, "invite", "member"))
+        with subprocess.Popen([BINARY, "invite", "member", f"--client-file={m1.prefix}/etc/cairn/client.yml"],
+                              env=clients.variables, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as invite:
+            self.assertIn("waiting until the cluster has replaced its CAs", invite.stderr.readline())
+            self.assertIn("renew at their next use: anna", cairn(m1, "ca", "replace", "--now"))
+            self.assertRegex(invite.communicate(timeout=PATIENCE_S)[0], r"^cairn join cairn1_\S+\n$")
         self.await_replacements(m1, 1)
         clients.work()
         self.assertEqual(clients.text_of("cacert"), cairn(m1, "ca", "cert"))
@@ -54,9 +60,7 @@ class Logins(logins.WithSites):
         clients.work()
         old = shutil.copytree(clients.file.parent, self.folder / "old")
         old_pair = next(old.glob("*.key"))
-        said = clients.must("login", first.address, "--user=anna:secret", "--client-file=spare.yml",
-                            f"--cacert={first.pki}/ca.pem")
-        spare = re.search(r"the certificate (\w+)", said)[1]
+        spare = clients.log_in_again(first)
         self.follow(second, first, clients)
         self.switch(first, second)
         clients.follow_switch()

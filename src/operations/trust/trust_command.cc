@@ -55,17 +55,14 @@ Result<TrustStatus> AwaitSettled(RootClient& cluster, TrustStatus status, env::D
 // ---- cairn invite
 
 // After `cairn member rm`, the next step is often an invitation. Scripts read only its token.
-Printed InviteAfterUnasked(RootClient& cluster, const Terms& terms) {
+Status AwaitUnasked(RootClient& cluster) {
   constexpr env::Duration kTimeout = std::chrono::minutes(3);
   const Teller tell = [](const std::string& line) { frontend::Complain(line, 0); };
-  Printed token = cluster.Ask(kInviteCall, terms);
-  if (token.status().code() != StatusCode::kFailedPrecondition) return token;
   const auto status = cluster.Ask(kTrustStatusCall);
-  if (!status.ok() || status->unasked == 0) return token;
-  if (status->phase != Phase::kSettled)
-    tell("waiting until the cluster has replaced its CAs, after the removal of a member");
-  const Status settled = AwaitSettled(cluster, *status, kTimeout, tell).status();
-  return settled.ok() ? cluster.Ask(kInviteCall, terms) : Printed(settled);
+  if (!status.ok() || status->unasked == 0 || status->phase == Phase::kSettled)
+    return status.status();
+  tell("waiting until the cluster has replaced its CAs, after the removal of a member");
+  return AwaitSettled(cluster, *status, kTimeout, tell).status();
 }
 
 Printed Create(RootClient& cluster, const Invocation& call) {
@@ -76,7 +73,8 @@ Printed Create(RootClient& cluster, const Invocation& call) {
     return Invalid("--ttl must be from 1s to 24h");
   if (call.Has("address") && !IsHost(terms.address))
     return Invalid(Quoted(terms.address) + " is not the host name or IP address of a machine");
-  const Printed token = InviteAfterUnasked(cluster, terms);
+  if (Status s = AwaitUnasked(cluster); !s.ok()) return s;
+  const Result<std::string> token = cluster.Ask(kInviteCall, terms);
   return token.ok() ? "cairn join " + *token + "\n" : token;
 }
 
