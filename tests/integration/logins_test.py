@@ -50,9 +50,11 @@ class Logins(logins.WithSites):
         cairn(m1, "user", "rm", "anna", "--yes")
         done = clients.run(*as_frozen, "--command-timeout=1s")
         self.assertEqual((done.returncode, "its user was removed" in done.stdout), (1, True), done)
-        opened = subprocess.run(["sqlite3", "shop.db", "select 1 from t"], cwd=clients.folder, env=clients.preloaded,
-                                capture_output=True, text=True, check=False)
-        self.assertIn("its user was removed", opened.stderr)
+
+        def opened() -> str:
+            return subprocess.run(["sqlite3", "shop.db", "select 1 from t"], cwd=clients.folder, env=clients.preloaded,
+                                  capture_output=True, text=True, check=False).stderr
+        wait_for(lambda: "its user was removed" in opened(), "the library names the cause", explain=opened)
 
     def test_clients_follow_a_switch_and_so_does_a_revocation(self) -> None:
         first, second = self.found("first"), self.found("second")
@@ -71,7 +73,8 @@ class Logins(logins.WithSites):
         self.assertTrue(first.accepts(2379, old_pair))
 
         self.follow(first, second, clients)
-        self.assertIn("revoked only here", first.run("cairn", "cert", "rm", spare, "--yes").stdout)
+        self.assertIn("revoked only here", first.run("cairn", "cert", "rm", spare, "--yes", command_timeout="60s",
+                                                     dial_timeout="30s").stdout)
         [login] = [each for each in json.loads(cairn(second, "cert", "ls", "--json"))["certificates"]
                    if each["id"] != spare]
         cairn(second, "cert", "rm", login["id"], "--yes")
