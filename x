@@ -71,7 +71,7 @@ Without RUN, clients want more memory than a member has; as root. That run takes
   --jobs        1,000 random local jobs with real programs, each compared with a plain reference
   --kubernetes  kube-apiserver on a sharded store during splits, as a provider, and moved from etcd; needs micromamba
   --library     the ready node saves and sends a state of 1 GiB while commands go on
-  --logins      a mount, a program and a command outlive all machines, their CAs and their site; 3 minutes; as root
+  --logins      a mount, a program and a command outlive all machines, their CAs and their site; 2 minutes; as root
   --mount       two mounts: 100,000 changes, 100 kills, 1 million files, real programs; as root; --kernel: in qemu
   --nfs         Linux's NFS client copies a tree and holds locks while the exporting machine is killed; in qemu
   --primary     500 kills, pauses and cuts each for `cairn run` and `cairn pair`; 3 minutes

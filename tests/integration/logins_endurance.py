@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A mount, a SQLite program and a command outlive all machines, two pairs of CAs, their first certificate, and the
-site. Nobody touches their login. It needs root, and takes about 3 minutes."""
+site. Nobody touches their login. It needs root, and takes about 2 minutes."""
 
 import errno
 import json
