@@ -90,7 +90,7 @@ TEST_F(DeclarationTest, AWrongSettingOfAStoreOrOfEventsNamesItsLine) {
   } cases[] = {{"file-systems", "schedule: often", "hourly=24"},
                {"file-systems", "schedule:", "needs one plain value"},
                {"file-systems", "schedule: daily=901", "at most 900"},
-               {"file-systems", "schedule: {every: 1h}", "keeps nothing"},
+               {"file-systems", "schedule: {every: 1h}", "which snapshots to keep"},
                {"file-systems", "schedule: {daily: 1, every: 5}", "such as 15m"},
                {"file-systems", "subtrees: [/]", "cannot be a subtree"},
                {"file-systems", "subtrees: [/a/../b]", "cannot be a subtree"},

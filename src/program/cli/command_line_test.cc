@@ -177,7 +177,9 @@ TEST_F(CommandLineTest, EachDeclarationIsConsistent) {
       EXPECT_TRUE(flags.contains("password-file"));
     }
     if (verbs.contains("ls")) {
-      EXPECT_TRUE(flags.contains("json") && verbs.contains("status") && verbs.contains("rm"));
+      EXPECT_TRUE(flags.contains("json"));
+      // `cairn ls` is a command of its own, and no verb.
+      EXPECT_TRUE(command.name == "ls" || (verbs.contains("status") && verbs.contains("rm")));
     }
   }
 }
