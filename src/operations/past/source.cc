@@ -40,8 +40,9 @@ Status Source::DecryptInline(const objects::Slice& place, std::string* bytes) {
 Status Source::NeedKeys() {
   if (keys_) return OkStatus();
   Result<backup::SavedKeys> loaded = load_keys_();
-  if (loaded.ok()) keys_ = *std::move(loaded);
-  return loaded.status();
+  if (!loaded.ok()) return loaded.status();
+  keys_ = *std::move(loaded);
+  return OkStatus();
 }
 
 }  // namespace cairn::past
