@@ -14,7 +14,7 @@
 
 namespace cairn::past {
 
-// What one record says of its key.
+// The state of a key according to one record.
 struct Sighting {
   enum class State : uint8_t {
     kThere,

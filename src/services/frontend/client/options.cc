@@ -71,7 +71,7 @@ bool StaysWithin(const frontend::Invocation& call, const config::ClientFile& fil
   });
 }
 
-// What this call may take from the client file. It sets Options::file.
+// The parts of the client file that this call may use. It sets Options::file.
 Result<config::ClientFile> FileFor(const frontend::Invocation& call, bool with_login, Options* to) {
   // A command without the flag means another system, as `cairn migrate` does.
   const bool takes_file = std::ranges::any_of(call.command->flags, [](const auto& group) {
